@@ -1,6 +1,7 @@
 //! The end of each scenario: without faults, the cluster converges, and nothing leaks.
 
 use super::apps::{Kind, Quality, Release};
+use super::backups::{FIRST_NAME, RENAMED};
 use super::scenario::Scenario;
 use super::steps::{AGENTS, READER, Step};
 use crate::core::tests::simulation::id;
@@ -20,12 +21,15 @@ impl Scenario<'_> {
             self.bring_back(agent, false);
             self.run(2);
             self.perform(&Step::DiskFull(agent, false));
+            self.perform(&Step::EngineHangs(agent, false));
             self.perform(&Step::Undrain(agent));
             self.cluster.agents[agent].cpus = 200_000;
         }
         // Good releases must converge by themselves. A rollback may bring a bad one back.
         self.run_until("the cluster does not converge", |scenario| {
-            scenario.request(Command::Delete { app: id(READER), force: true });
+            for app in [READER, RENAMED, FIRST_NAME] {
+                scenario.request(Command::Delete { app: id(app), force: true });
+            }
             let view = scenario.cluster.core.view(scenario.cluster.now());
             if view.state.apps.values().any(|app| Quality::of(app) != Quality::Good) {
                 scenario.deploy_all(Release::good(1000, 2));

@@ -7,6 +7,7 @@
 //! To add a feature, give it a field of `App` or a `Step`, and a rule if it promises something.
 
 mod apps;
+mod backups;
 mod clients;
 mod ending;
 mod identities;
@@ -105,7 +106,14 @@ fn expected_situations() -> BTreeMap<String, usize> {
     let phases = Phase::ALL
         .iter()
         .flat_map(|phase| [true, false].map(|it| format!("{phase}, failover: {it}")));
-    steps.chain(phases).chain(["a release after a wait".to_owned()]).map(|it| (it, 0)).collect()
+    steps
+        .chain(phases)
+        .chain(
+            ["a release after a wait", backups::TIGHT_IMPORT, backups::PAUSE, backups::LOST_VOLUME]
+                .map(str::to_owned),
+        )
+        .map(|it| (it, 0))
+        .collect()
 }
 
 #[test]

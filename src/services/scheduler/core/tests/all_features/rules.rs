@@ -309,7 +309,11 @@ impl<'a> Rules<'a> {
                 && host.reachable
                 && host.attributes.contains_key(obstacle::ALL_TASKS);
             let can_start = !(Quality::of(&current).fits_nowhere() || is_bound && is_full);
-            let minimum = minimum(app, &current, view, can_start);
+            let is_stuck = before.len() <= view.state.wanted_instances(&current)
+                && host.reachable
+                && host.engine_hangs
+                && current.needs_image();
+            let minimum = minimum(app, &current, view, can_start && !is_stuck);
             let index = cluster.indexes.get(task);
             // An index that is scaled away stays until a lower one has served. An update may then stop that one, too.
             let is_wanted = |it: &String| cluster.indexes.get(it) < Some(&current.instances);
@@ -329,6 +333,7 @@ impl<'a> Rules<'a> {
             if history.serving.len() + returned.count() < minimum && !is_allowed {
                 let rule = match () {
                     () if is_restored => "a restore stops an instance",
+                    () if is_stuck => "an instance is hidden while its engine hangs",
                     () if !can_start && is_full => {
                         "an instance stops on a host that can start nothing"
                     }

@@ -154,6 +154,11 @@ impl<'a> Scenario<'a> {
             }
             Step::Transfer { volume, awaits, steps } => self.transfer(volume, awaits, steps),
             Step::UseCopy(number) => self.use_copy(number),
+            Step::ImportWithoutRoom(number) => self.import_without_room(number),
+            Step::Rename { loses_volume } => self.rename(loses_volume),
+            Step::Snapshots { count, reports_end } => {
+                (0..count).for_each(|_| self.pause(reports_end))
+            }
             Step::ShareVolumes => {
                 let container = json!({ "docker": { "image": "x" }, "volumes": [{ "hostPath": "data", "containerPath": "/data", "mode": "RO" }] });
                 _ = cluster.force_put(READER, json!({ "cpus": 0.01, "mem": 16, "container": container, "labels": { "MESOFORM_VOLUMES_OF": id(0) } }));
@@ -170,6 +175,7 @@ impl<'a> Scenario<'a> {
                 self.cluster.fails_once.extend(task);
             }
             Step::SlowKills(slow) => cluster.slow_kills = slow,
+            Step::EngineHangs(agent, hangs) => cluster.agents[agent].engine_hangs = hangs,
             Step::DiskFull(agent, is_full) => {
                 let attributes = &mut cluster.agents[agent].attributes;
                 attributes.remove(obstacle::ALL_TASKS);

@@ -251,6 +251,38 @@ fn silent_instances_outlast_a_release_without_room() {
 }
 
 #[test]
+fn no_instance_stops_for_a_release_that_has_failed_in_another_app() {
+    use super::apps::{Feature::*, Kind::*, Quality::*};
+    let app = |name: &str, kind, features| App {
+        id: crate::core::tests::simulation::id(name),
+        kind,
+        features,
+    };
+    let apps = [
+        app("/app0", Volume, vec![Priority, StopsFirst, WaitsForAgent, Retention, HealthCheck]),
+        app("/app1", Volume, vec![Priority, WaitsForAgent, Pod]),
+        app("/app2", EveryAgent, vec![Deadline, Priority, Retention, HealthCheck, ReadinessCheck]),
+        app("/app3", Singleton, vec![HealthCheck, ReadinessCheck, Service]),
+    ];
+    let of = |number, quality, instances, cpus| Release { number, quality, instances, cpus };
+    let steps = [
+        Step::AgentSilent(2),
+        Step::Run { seconds: 12 },
+        Step::UseCopy(0),
+        Step::Release {
+            releases: vec![
+                (0, of(507, Broken, 1, 2)),
+                (1, of(493, Good, 3, 1)),
+                (2, of(383, TooLarge, 1, 1)),
+                (3, of(995, Typo, 3, 1)),
+            ],
+            force: false,
+        },
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}
+
+#[test]
 fn an_import_between_two_restores_runs_no_second_copy() {
     let apps =
         [app(0, Kind::Volume, &[StopsFirst, Retention, HealthCheck, ReadinessCheck, PreDeploy])];

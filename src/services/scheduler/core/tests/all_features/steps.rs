@@ -78,6 +78,17 @@ pub enum Step {
     UseCopy(usize),
     /// Deploys an app that mounts the volumes of the first one.
     ShareVolumes,
+    /// An import on a host whose disk has the declared size of the volume only once.
+    ImportWithoutRoom(usize),
+    /// Removes an app whose volume another one mounts, as the rename of a Compose service does. Its host may then lose the volume.
+    Rename {
+        loses_volume: bool,
+    },
+    /// All checks fail while the writers of a volume pause for a snapshot. Several instances do so in turn.
+    Snapshots {
+        count: usize,
+        reports_end: bool,
+    },
     Drain(usize),
     Undrain(usize),
     DefineJob {
@@ -88,6 +99,8 @@ pub enum Step {
     OneCheckFails(usize),
     SlowKills(bool),
     DiskFull(usize, bool),
+    /// The agent has not noticed it yet.
+    EngineHangs(usize, bool),
     /// Its tasks run on.
     AgentSilent(usize),
     AllAgentsSilent,
@@ -127,7 +140,22 @@ pub fn random(apps: usize, random: &mut Random) -> Vec<Step> {
             steps.push(Step::Run { seconds: random.pick(&[1, 2, 4, 12, 12, 45]) });
         }
     }
+    add_steps_of_backups(&mut steps, random);
     steps
+}
+
+/// These have rules of their own. They follow the other steps, so they meet whatever those have left.
+fn add_steps_of_backups(steps: &mut Vec<Step>, random: &mut Random) {
+    if random.one_in(6) {
+        steps.push(Step::Rename { loses_volume: !random.one_in(4) });
+    }
+    steps.push(Step::ImportWithoutRoom(random.below(20)));
+    if random.one_in(6) {
+        // The pauses meet a release that is being undone.
+        let number = 5 * random.below(200);
+        steps.push(Step::Disturb { number, phase: Phase::Migration, is_failover: false });
+        steps.push(Step::Snapshots { count: random.pick(&[1, 6]), reports_end: !random.one_in(4) });
+    }
 }
 
 pub fn of_kind(kind: usize, apps: usize, random: &mut Random) -> Step {
@@ -173,6 +201,7 @@ pub fn of_kind(kind: usize, apps: usize, random: &mut Random) -> Step {
         46 => Step::UseCopy(task),
         17 => Step::OneCheckFails(task),
         18 => Step::SlowKills(force),
+        19 if random.one_in(3) => Step::EngineHangs(agent, !force),
         19 => Step::DiskFull(agent, random.one_in(2)),
         20 => Step::AgentSilent(agent),
         21 => Step::AllAgentsSilent,
@@ -219,6 +248,7 @@ impl Step {
                 | OneCheckFails(_)
                 | SlowKills(_)
                 | DiskFull(..)
+                | EngineHangs(..)
                 | AgentSilent(_)
                 | AllAgentsSilent
                 | HostDies(_)

@@ -63,7 +63,7 @@ impl Scenario<'_> {
         self.take(current, TransferStep::End);
     }
 
-    fn switch(&mut self, old: &Instance, awaits: Awaited, origin: Option<String>) -> bool {
+    pub fn switch(&mut self, old: &Instance, awaits: Awaited, origin: Option<String>) -> bool {
         self.take(
             old,
             TransferStep::Switch(Switch {
@@ -80,7 +80,7 @@ impl Scenario<'_> {
             && self.cluster.tasks_where(|it| it.instance.id == instance.id).is_empty()
     }
 
-    fn take(&mut self, instance: &Instance, step: TransferStep) -> bool {
+    pub fn take(&mut self, instance: &Instance, step: TransferStep) -> bool {
         if let (TransferStep::Pause, Some(current)) =
             (&step, self.cluster.state().instance_with_volumes(&instance.id))
         {

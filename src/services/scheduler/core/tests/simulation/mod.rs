@@ -25,9 +25,13 @@ pub struct Agent {
     pub address: Option<String>,
     /// Thousandths of a core.
     pub cpus: i64,
+    /// Thousandths of a MiB.
+    pub disk: u64,
     ports: (u16, u16),
     pub attributes: BTreeMap<String, String>,
     pub reachable: bool,
+    /// The agent has not noticed it yet, so it has no obstacle.
+    pub engine_hangs: bool,
     /// Includes volumes, and what tasks use.
     pub reserved: Resources,
 }
@@ -114,9 +118,11 @@ impl Simulation {
             host: format!("h{}", n + 1),
             address: None,
             cpus: 4000,
+            disk: 1_000_000_000,
             ports: (31000, 31099),
             attributes: BTreeMap::from([("rack".to_owned(), format!("r{}", n % 2 + 1))]),
             reachable: true,
+            engine_hangs: false,
             reserved: Resources::new(),
         };
         let mut simulation = Self {

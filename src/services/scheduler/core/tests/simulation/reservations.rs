@@ -13,8 +13,7 @@ impl Simulation {
     /// The resources of an agent that no task uses.
     pub fn free_resources(&self, number: usize) -> Resources {
         let agent = &self.agents[number];
-        let amounts =
-            [("cpus", agent.cpus as u64), ("mem", 1_000_000_000), ("disk", 1_000_000_000)];
+        let amounts = [("cpus", agent.cpus as u64), ("mem", 1_000_000_000), ("disk", agent.disk)];
         let ports = port_resources(agent.ports.0..=agent.ports.1);
         let mut free =
             amounts.into_iter().fold(ports, |sum, (name, milli)| sum.with_milli(name, milli));
