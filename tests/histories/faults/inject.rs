@@ -134,7 +134,7 @@ fn with_sick_app(site: &Site<'_>, meanwhile: impl FnOnce()) {
     site.mesoform(&["app", "remove", SICK_APP, "--yes", "--force"]).expect_success();
 }
 
-/// Lasts at least until the kernel has killed a process.
+/// Lasts at least until the kernel has killed the service.
 fn with_leak(site: &Site<'_>, fault: &Fault, meanwhile: impl FnOnce()) {
     let host = &site.hosts[fault.host - 1];
     let service = json!({
@@ -148,7 +148,9 @@ fn with_leak(site: &Site<'_>, fault: &Fault, meanwhile: impl FnOnce()) {
     let leaking_process = || host.run("pgrep -ox awk").stdout;
     let first = leaking_process();
     meanwhile();
-    eventually("the leaking process is killed", TIMEOUT, || leaking_process() != first);
+    eventually("the leaking process is killed, and starts again", TIMEOUT, || {
+        !["", first.as_str()].contains(&leaking_process().as_str())
+    });
     site.mesoform(&["app", "remove", LEAKING_PROJECT, "--yes", "--force"]).expect_success();
     host.limit_memory(None);
 }

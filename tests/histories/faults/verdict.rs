@@ -1,12 +1,12 @@
 //! Judges what the clients and the webhook have seen of one fault. No IO.
 
 use super::PROJECT;
-use super::fault::{Fault, Message};
+use super::fault::{Fault, LEAKING_PROJECT, Message};
 use super::traffic::{self, Sample};
 use super::webhook::Alert;
 use crate::rule::{Rule, Violation};
 use crate::site::HEALING_TIME;
-use crate::words::Service;
+use crate::words::{FaultKind, Service};
 use std::time::{Duration, Instant};
 
 /// Until the first alert.
@@ -77,6 +77,11 @@ impl Observation<'_> {
         if self.alerts.len() > MAX_ALERTS {
             found.push(format!("one fault sends {} alerts", self.alerts.len()));
         }
+        let names_kill =
+            |alert: &Alert| alert.kind == "memory-kill" && alert.says_one_of(&[LEAKING_PROJECT]);
+        if self.fault.step.kind == FaultKind::Leak && !self.alerts.iter().any(names_kill) {
+            found.push("no alert names the app that the kernel has killed".to_owned());
+        }
         let cause = self.fault.cause();
         let has_name = cause.names.is_empty() || first.says_one_of(&cause.names);
         if !has_name || !cause.words.is_empty() && !first.says_one_of(cause.words) {
@@ -84,6 +89,11 @@ impl Observation<'_> {
             found.push(format!(
                 "the first alert lacks the cause: one of {names:?}, and of {words:?}"
             ));
+        }
+        let blames_project =
+            |alert: &Alert| alert.kind == "memory-kill" && alert.says_one_of(&[PROJECT]);
+        if self.alerts.iter().any(blames_project) {
+            found.push("an alert blames an app that the kernel has not killed".to_owned());
         }
         if self.alerts.iter().any(|alert| alert.cure.is_empty()) {
             found.push("an alert has no cure".to_owned());
