@@ -102,15 +102,17 @@ words! {
 }
 
 words! {
-    /// A step in a history of faults. The first three are ordinary work.
+    /// A step in a history of faults. The first four are ordinary work.
     FaultKind {
         Release = "release",
         Restart = "restart",
         Drain = "drain",
+        /// Docker is stopped for a while, as by an update of its package.
+        DockerUpdate = "docker-update",
         Kill = "kill",
         /// SIGSTOP, which nobody undoes.
         Hang = "hang",
-        /// The service gets invalid settings.
+        /// Each start of the service fails.
         CrashLoop = "crash-loop",
         KillInstance = "kill-instance",
         /// A second app never gets healthy.

@@ -31,6 +31,9 @@ pub struct Problem {
     /// The first of the apps that it affects.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub apps: Vec<String>,
+    /// The kind of the problem of the same host that this one explains.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaces: Option<Kind>,
     /// Set for something that is over, such as a repair.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub happened: Option<Timestamp>,
@@ -51,6 +54,7 @@ impl Problem {
             host: None,
             peers: Vec::new(),
             apps: Vec::new(),
+            replaces: None,
             happened: None,
         }
     }
@@ -93,6 +97,7 @@ impl Problem {
         Self {
             warning: self.warning,
             host: Some(host.to_owned()),
+            replaces: self.replaces,
             happened: self.happened,
             ..problem.with_apps(&self.apps).with_peers(&self.peers)
         }

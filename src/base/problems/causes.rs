@@ -24,6 +24,6 @@ pub fn explains(cause: &Problem, effect: Kind) -> bool {
         Kind::Host => is_lack_of_answer,
         Kind::Obstacle => effect == Kind::Checks,
         Kind::OverlayService => is_of_network,
-        _ => false,
+        _ => cause.replaces == Some(effect),
     }
 }

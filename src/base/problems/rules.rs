@@ -3,6 +3,7 @@
 use mesoform_api::Timestamp;
 use mesoform_api::cluster::Member;
 use mesoform_api::monitoring::{Kind, Problem, excerpt};
+use std::time::Duration;
 
 const DAY_SECONDS: f64 = 86_400.0;
 /// A host whose clock differs by more breaks certificates and logs.
@@ -11,6 +12,11 @@ pub const MAX_CLOCK_SKEW_MS: u64 = 60_000;
 pub const ISSUER_WARNING_DAYS: u32 = 90;
 /// The root CA is not renewed automatically.
 const ROOT_WARNING_DAYS: u32 = 365;
+/// This many crashes within [`CRASH_WINDOW`] are a loop.
+pub const MIN_CRASHES: u32 = 3;
+pub const CRASH_WINDOW: Duration = Duration::from_secs(300);
+/// A loop is over at the earliest when the service has not crashed for this long.
+const MIN_STABLE: Duration = Duration::from_secs(15);
 
 pub const START_SERVICE: &str =
     "`mesoform status` names the cause, and `mesoform up` starts stopped services";
@@ -40,6 +46,15 @@ pub fn of_member(kind: Kind, member: &Member) -> Option<Problem> {
         Problem::new(kind, address, format!("the {kind} on {host} fails: {error}"), START_SERVICE)
     };
     Some(Problem { host: Some(host.clone()), ..problem })
+}
+
+/// `ages` has the time since each of the last crashes of a service, oldest first. The loop is over when the time since
+/// the last crash is longer than the two intervals before it.
+pub fn is_crash_loop(ages: &[Duration]) -> bool {
+    let Some([first, .., last]) = ages.last_chunk::<{ MIN_CRASHES as usize }>() else {
+        return false;
+    };
+    *first < CRASH_WINDOW && *last < first.saturating_sub(*last).max(MIN_STABLE)
 }
 
 /// `tasks` and `kind` are those of an item of `mesoform_obstacles` in the agent's `/state`.

@@ -3,51 +3,61 @@
 use crate::privacy::Guard;
 use mesoform_api::monitoring::{Kind, Problem};
 use mesoform_endpoints::OverlayFindings;
-use std::collections::{BTreeMap, VecDeque};
-use std::time::Duration;
+use mesoform_problems::rules::{MIN_CRASHES, is_crash_loop};
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
 use tokio::process::Command;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 const INTERVAL: Duration = Duration::from_secs(10);
-const SERVICES: [&str; 6] = ["quorum", "master", "scheduler", "balancer", "dns", "overlay"];
-/// This many restarts by systemd within so many checks are a crash loop.
-const LOOP_RESTARTS: u32 = 3;
-const LOOP_CHECKS: usize = 12;
+/// With the kind of the problem that the leader finds while the service is down.
+const SERVICES: [(&str, Kind); 6] = [
+    ("quorum", Kind::Voter),
+    ("master", Kind::Master),
+    ("scheduler", Kind::Scheduler),
+    ("balancer", Kind::Balancer),
+    ("dns", Kind::Dns),
+    ("overlay", Kind::OverlayService),
+];
 
-/// The counters of systemd at the last checks, by service.
+/// Of one service.
 #[derive(Default)]
-struct Restarts(BTreeMap<&'static str, VecDeque<u32>>);
+struct Crashes {
+    /// The counter of systemd at the last check.
+    restarts: Option<u32>,
+    /// When the last ones were noticed, oldest first.
+    times: VecDeque<Instant>,
+}
 
 /// Never returns.
 pub async fn report(problems: watch::Sender<Vec<Problem>>, guard: Guard, has_overlay: bool) {
-    let (mut earlier, mut restarts) = (Vec::<Problem>::new(), Restarts::default());
-    // Crashes before the first check count, too.
-    let units = show_units().await.unwrap_or_default();
-    for (service, unit) in SERVICES.into_iter().zip(units.split("\n\n")) {
-        restarts.problem(service, unit);
-    }
+    let (mut earlier, mut crashes) = (Vec::<Problem>::new(), SERVICES.map(|_| Crashes::default()));
     loop {
-        sleep(INTERVAL).await;
-        let (mut found, units) = (Vec::new(), show_units().await.unwrap_or_default());
-        for (service, unit) in SERVICES.into_iter().zip(units.split("\n\n")) {
-            found.extend(restarts.problem(service, unit));
-            if has_overlay && service == "overlay" {
+        let (mut loops, mut found) = (Vec::new(), Vec::from_iter(guard.status().problem));
+        let units = show_units().await.unwrap_or_default();
+        for (((service, kind), unit), crashes) in
+            SERVICES.into_iter().zip(units.split("\n\n")).zip(&mut crashes)
+        {
+            let restarts = value(unit, "NRestarts=").and_then(|count| count.parse().ok());
+            if restarts.is_some_and(|count| crashes.is_loop(count, Instant::now())) {
+                loops.push(crash_loop(service, kind));
+            } else if has_overlay && kind == Kind::OverlayService {
                 found.extend(overlay_problem(unit));
             }
         }
-        found.extend(guard.status().problem);
         // A single check may coincide with a restart.
         let before = std::mem::replace(&mut earlier, found.clone());
         found.retain(|problem| before.iter().any(|old| old.subject == problem.subject));
-        problems.send_replace(found);
+        problems.send_replace([loops, found].concat());
+        sleep(INTERVAL).await;
     }
 }
 
 async fn show_units() -> Option<String> {
     let mut command = Command::new("systemctl");
     command.args(["show", "--property=ActiveState,NRestarts"]).kill_on_drop(true);
-    command.args(SERVICES.map(|name| format!("mesoform-{name}.service")));
+    command.args(SERVICES.map(|(name, _)| format!("mesoform-{name}.service")));
     String::from_utf8(timeout(INTERVAL, command.output()).await.ok()?.ok()?.stdout).ok()
 }
 
@@ -62,22 +72,50 @@ fn overlay_problem(unit: &str) -> Option<Problem> {
         return None;
     }
     let cause = format!("the overlay service is {state}");
-    Some(Problem::new(Kind::AgentReport, "overlay", cause, "`mesoform up` starts it"))
+    let problem = Problem::new(Kind::AgentReport, "overlay", cause, "`mesoform up` starts it");
+    Some(Problem { replaces: Some(Kind::OverlayService), ..problem })
 }
 
-impl Restarts {
-    fn problem(&mut self, service: &'static str, unit: &str) -> Option<Problem> {
-        let (count, counts) =
-            (value(unit, "NRestarts=")?.parse().ok()?, self.0.entry(service).or_default());
-        counts.push_front(count);
-        counts.truncate(LOOP_CHECKS);
-        (count - counts.iter().min()? >= LOOP_RESTARTS).then(|| {
-            Problem::new(
-                Kind::AgentReport,
-                &format!("crashes {service}"),
-                format!("the {service} crashes in a loop"),
-                format!("`mesoform logs {service}` has the cause"),
+fn crash_loop(service: &str, kind: Kind) -> Problem {
+    let problem = Problem::new(
+        Kind::AgentReport,
+        &format!("crashes {service}"),
+        format!("the {service} crashes in a loop"),
+        format!("`mesoform logs {service}` has the cause"),
+    );
+    Problem { replaces: Some(kind), ..problem }
+}
+
+impl Crashes {
+    fn is_loop(&mut self, restarts: u32, now: Instant) -> bool {
+        let before = self.restarts.replace(restarts).unwrap_or(restarts);
+        // An operator's restart resets the counter.
+        if restarts < before {
+            self.times.clear();
+        }
+        for _ in 0..restarts.saturating_sub(before).min(MIN_CRASHES) {
+            self.times.push_back(now);
+        }
+        self.times.drain(..self.times.len().saturating_sub(MIN_CRASHES as usize));
+        is_crash_loop(&Vec::from_iter(self.times.iter().map(|time| now - *time)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fast_loop_ends_soon_and_a_slow_one_is_found() {
+        let loops = |counts: &[u32]| {
+            let (mut crashes, start) = (Crashes::default(), Instant::now());
+            let check = |(count, step)| crashes.is_loop(count, start + INTERVAL * step);
+            String::from_iter(
+                counts.iter().copied().zip(0..).map(check).map(|is| if is { 'L' } else { '-' }),
             )
-        })
+        };
+        assert_eq!(loops(&[7, 7, 14, 21, 21, 21]), "--LLL-");
+        assert_eq!(loops(&[0, 1, 1, 2, 2, 3, 3, 3, 3, 3]), "-----LLLL-");
+        assert_eq!(loops(&[0, 5, 0]), "-L-");
     }
 }

@@ -17,6 +17,6 @@ mod tracker;
 
 pub use history::History;
 pub use notifier::{Notifier, Observation};
-pub use outages::{Boot, OutageWatch, Outages};
+pub use outages::{Boot, OutageWatch, Outages, Past};
 pub use receiver::Receiver;
 pub use relay::{RELAY_PATH, RelayRequest, Sender};

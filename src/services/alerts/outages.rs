@@ -24,6 +24,16 @@ pub struct Boot {
     pub address: String,
 }
 
+/// What the stored values say about the time before this leader.
+#[derive(Debug, Clone, Copy)]
+pub enum Past {
+    Watched,
+    /// They come from a backup.
+    Restored,
+    /// The cluster runs only when its user needs it, so a gap is no outage.
+    OnDemand,
+}
+
 /// Lives as long as one leadership.
 pub struct Outages {
     last_check: Stored<Option<Timestamp>>,
@@ -37,21 +47,24 @@ pub struct OutageWatch {
     pub boots: BTreeMap<String, Boot>,
     /// The start and the end of the gap before this leader, until it is reported.
     gap: Option<(Timestamp, Timestamp)>,
+    /// The last check in the backup from which the quorum was restored, until that is reported.
+    restored: Option<Timestamp>,
     /// Until they are reported.
     rebooted: BTreeSet<String>,
 }
 
 impl Outages {
-    /// `is_new_cluster`: the stored values come from a backup, or the cluster runs only on demand.
     /// # Errors
     /// The quorum does not answer.
-    pub async fn load(coordination: &Coordination, is_new_cluster: bool) -> Result<Self> {
+    pub async fn load(coordination: &Coordination, past: Past) -> Result<Self> {
         let last_check = Stored::<Option<Timestamp>>::load(coordination, LAST_CHECK_KEY).await?;
         let stored_boots = Stored::<BTreeMap<_, _>>::load(coordination, BOOTS_KEY).await?;
-        let watch = if is_new_cluster {
-            OutageWatch::default()
-        } else {
-            OutageWatch::new(last_check.value, stored_boots.value.clone(), Timestamp::now())
+        let watch = match past {
+            Past::Watched => {
+                OutageWatch::new(last_check.value, stored_boots.value.clone(), Timestamp::now())
+            }
+            Past::Restored => OutageWatch { restored: last_check.value, ..OutageWatch::default() },
+            Past::OnDemand => OutageWatch::default(),
         };
         Ok(Self { last_check, stored_boots, watch })
     }
@@ -72,7 +85,7 @@ impl Outages {
 impl OutageWatch {
     fn new(last_check: Option<Timestamp>, boots: BTreeMap<String, Boot>, now: Timestamp) -> Self {
         let start = last_check.filter(|at| at.seconds_until(now) >= MIN_GAP_SECONDS);
-        Self { boots, gap: start.map(|start| (start, now)), rebooted: BTreeSet::new() }
+        Self { boots, gap: start.map(|start| (start, now)), ..Self::default() }
     }
 
     /// `is_expected`: the host has announced its shutdown, or an alert says that it is down.
@@ -88,6 +101,11 @@ impl OutageWatch {
 
     /// Call this only when the hosts have had the time to find this leader.
     pub fn take_report(&mut self, now: Timestamp) -> Option<Problem> {
+        if let Some(time) = self.restored.take() {
+            let cause = format!("the quorum was restored from a backup of {time}");
+            let cure = "repeat the deployments and other changes since then";
+            return Some(Problem::new(Kind::Outage, "restore", cause, cure).happened_at(now));
+        }
         let rebooted = std::mem::take(&mut self.rebooted);
         let hosts = Vec::from_iter(rebooted.iter().take(MAX_NAMED_HOSTS).map(String::as_str));
         let hosts = hosts.join(", ");

@@ -28,8 +28,8 @@ fn patience(problem: &Problem) -> f64 {
     match problem.kind {
         _ if problem.happened.is_some() => 0.0,
         Kind::Cluster | Kind::Voter | Kind::Master | Kind::Scheduler | Kind::Agent => 6.0,
-        // The agent names its kind a little after the master has listed it.
-        Kind::Obstacle => 6.0,
+        // An update of Docker stops it for a while, and the containers run on.
+        Kind::Obstacle => 35.0,
         // The other end of the path may report later.
         Kind::Tunnel | Kind::TunnelFilter | Kind::TunnelMtu => 8.0,
         Kind::Overlay => 15.0,
@@ -164,10 +164,11 @@ impl Tracker {
             let explained_at = self.explained_at.get(&id);
             let is_due = since.seconds_until(now) >= patience(&problem)
                 && explained_at.is_none_or(|at| at.seconds_until(now) >= RECOVERY_SECONDS)
-                && !quiet.contains(&id);
+                && (!quiet.contains(&id) || problem.happened.is_some());
             if is_due && let Some(alert) = self.new_alert(&problem, since, now) {
                 self.returned.remove(&id);
-                self.record.push(alert);
+                // A past event that needs no message is recorded as expired, so that the next leader sends none.
+                self.record.push(Alert { ended: quiet.contains(&id).then_some(now), ..alert });
             }
             self.present.insert(id, CurrentProblem { problem, since });
         }
@@ -305,6 +306,18 @@ mod tests {
         let services = [Kind::Voter, Kind::Agent].into_iter().filter(|_| second < 70);
         let down = (4..40).contains(&second).then_some(Kind::Host);
         services.chain(down).map(|kind| on(host, kind)).collect()
+    }
+
+    #[test]
+    fn the_next_leader_keeps_quiet_about_the_same_past_event() {
+        let restart = |second| vec![on("h1", Kind::Restarted).happened_at(at(second))];
+        let mut first = tracker();
+        let quiet = [(Kind::Restarted, "h1".to_owned())].into();
+        let alerts = first.observe(judge(restart(0)), &quiet, at(1));
+        assert!(alerts.iter().all(Alert::is_expired_notice));
+        let mut next = Tracker::new(first.record, at(5));
+        assert_eq!(messages(&mut next, 5..100, |_| restart(0)), []);
+        assert_eq!(messages(&mut next, 100..110, |_| restart(100)).len(), 1);
     }
 
     #[test]

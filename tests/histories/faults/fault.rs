@@ -48,7 +48,7 @@ impl Fault {
     pub fn message(&self) -> Message {
         use FaultKind::*;
         match self.step.kind {
-            Release | Restart => Message::None,
+            Release | Restart | DockerUpdate => Message::None,
             Drain | Reboot if !self.has_db => Message::None,
             Drain | Reboot | Kill | KillInstance | Delete => Message::Optional,
             Blackout | NoMajority | DataLoss => Message::Afterwards,
@@ -80,12 +80,14 @@ impl Fault {
             Partition | Freeze | PowerCut | Reboot => AWAY,
             Blackout => &["reboot"],
             NoMajority | DataLoss => &["leader", "majority", "voter", "quorum"],
-            Release | Restart | Drain | KillInstance | SickApp | MuteLeader | Again => &[],
+            Release | Restart | Drain | DockerUpdate => &[],
+            KillInstance | SickApp | MuteLeader | Again => &[],
         };
         let names = match self.step.kind {
             SickApp | MuteLeader => vec![SICK_APP.to_owned()],
             Leak => vec![LEAKING_PROJECT.to_owned()],
-            KillInstance | Drain => vec![super::PROJECT.to_owned()],
+            KillInstance => vec![super::PROJECT.to_owned()],
+            Drain => vec![format!("{}/db", super::PROJECT)],
             Disconnect => vec![self.host_name(), format!("node{}", self.next_host())],
             Release | Restart | NoMajority | DataLoss => Vec::new(),
             _ => vec![self.host_name()],

@@ -16,6 +16,7 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(180);
 /// Longer than the cluster waits for a silent agent.
 const REBOOT_TIME: Duration = Duration::from_secs(15);
+const MAINTENANCE_TIME: Duration = Duration::from_secs(22);
 const BLACKOUT_TIME: Duration = Duration::from_secs(7);
 const NO_MAJORITY_TIME: Duration = Duration::from_secs(60);
 const SMALL_DISK_MIB: u32 = 200;
@@ -39,16 +40,24 @@ pub fn inject(site: &Site<'_>, fault: &Fault, meanwhile: impl FnOnce()) {
         FaultKind::Restart => mesoform(&["restart", &fault.daemon().to_string()]),
         FaultKind::Drain => {
             mesoform(&["drain", &fault.host_name(), "--yes", "--timeout", "300"]);
+            sleep(MAINTENANCE_TIME);
             mesoform(&["undrain", &fault.host_name()]);
+        }
+        FaultKind::DockerUpdate => {
+            run("systemctl stop docker.socket docker.service");
+            sleep(MAINTENANCE_TIME);
+            run("systemctl start docker.service");
         }
         FaultKind::Kill => service().kill(),
         FaultKind::Hang => service().pause(),
         FaultKind::CrashLoop => {
-            let file = format!("/etc/mesoform/{}.yml", fault.daemon());
-            run(&format!("cp -p {file} {file}.kept && echo 'mistake: 1' >>{file}"));
+            let folder = format!("/run/systemd/system/mesoform-{}.service.d", fault.daemon());
+            let failure = r"[Service]\nExecStart=\nExecStart=/bin/false\n";
+            run(&format!("mkdir -p {folder} && printf '{failure}' >{folder}/fail.conf"));
+            run("systemctl daemon-reload");
             service().kill();
             meanwhile();
-            run(&format!("mv {file}.kept {file}"));
+            run(&format!("rm -r {folder} && systemctl daemon-reload"));
         }
         FaultKind::KillInstance => {
             let containers = site.containers_of(PROJECT);

@@ -32,10 +32,16 @@ impl Reports {
 
     /// The webhook may know more, since it hears late of an end.
     pub fn agree_with(&self, webhook: &Webhook) -> bool {
+        // The alert about a host that has stalled stands for the restarts of its services.
+        let has_heard_of = |kind: &str| {
+            webhook.has_heard_of(kind)
+                || kind == "restarted"
+                    && ["host", "memory"].iter().any(|cause| webhook.has_heard_of(cause))
+        };
         let mut listed = self.alerts.problems.iter().chain(&self.alerts.warnings);
         kinds(&self.status.problems) == kinds(&self.alerts.problems)
             && kinds(&self.status.warnings) == kinds(&self.alerts.warnings)
-            && listed.all(|(kind, _)| webhook.has_heard_of(kind))
+            && listed.all(|(kind, _)| has_heard_of(kind))
     }
 
     pub fn status_says(&self, text: &str) -> bool {

@@ -3,12 +3,6 @@
 use mesoform_cluster::report::CrashLoop;
 use std::time::Duration;
 
-/// This many crashes within [`WINDOW`] are a loop.
-pub const MIN_CRASHES: u32 = 3;
-pub const WINDOW: Duration = Duration::from_secs(300);
-/// A loop is over at the earliest when the service has not crashed for this long.
-const MIN_STABLE: Duration = Duration::from_secs(15);
-
 /// What systemd, or the supervisor of a local cluster, knows about the crashes of a service.
 #[derive(Debug, Default)]
 pub struct CrashHistory {
@@ -22,16 +16,9 @@ pub struct CrashHistory {
 }
 
 impl CrashHistory {
-    /// The service may run at the moment. The loop is over when the time since the last crash is
-    /// longer than the two intervals before it.
+    /// The service may run at the moment.
     pub fn is_loop(&self) -> bool {
-        let mut newest_first = self.ages.iter().rev().take(MIN_CRASHES as usize);
-        let (Some(last), Some(first)) =
-            (newest_first.next(), newest_first.nth(MIN_CRASHES as usize - 2))
-        else {
-            return false;
-        };
-        *first < WINDOW && *last < first.saturating_sub(*last).max(MIN_STABLE)
+        mesoform_problems::rules::is_crash_loop(&self.ages)
     }
 
     pub fn into_loop(self) -> CrashLoop {

@@ -1,11 +1,12 @@
 //! Reads the crashes of a service from systemd's journal.
 
 use super::SERVICE_TIMEOUT;
-use super::crashes::{CrashHistory, MIN_CRASHES, WINDOW};
+use super::crashes::CrashHistory;
 use super::systemd::UnitState;
 use jiff::Timestamp;
 use mesoform_cluster::Service;
 use mesoform_cluster::report::{CrashLoop, RESTART_PENDING};
+use mesoform_problems::rules::{CRASH_WINDOW, MIN_CRASHES};
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
@@ -20,7 +21,7 @@ const CHANGE_DELAY: Duration = Duration::from_secs(3);
 /// The crash loop of a unit, if it is in one. `etc` is the folder with its settings and certificates.
 pub async fn crash_loop(service: Service, state: &UnitState, etc: &Path) -> Option<CrashLoop> {
     let now = Timestamp::now();
-    let is_stable = state.started_at.is_some_and(|at| age(at, now) > WINDOW);
+    let is_stable = state.started_at.is_some_and(|at| age(at, now) > CRASH_WINDOW);
     if state.restarts < MIN_CRASHES || is_stable || state.active == "inactive" {
         return None;
     }

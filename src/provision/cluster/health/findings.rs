@@ -35,7 +35,10 @@ impl Health {
                     effect.kind = found.kind;
                 }
             }
-            self.add(found);
+            // The report of the service itself is newer, and says more.
+            if found.replaces.is_none() {
+                self.add(found);
+            }
         }
     }
 
@@ -72,11 +75,11 @@ impl Health {
     }
 }
 
-/// What no host reports, or no longer reports because it is down.
+/// What no host knows, or no longer reports because it is down.
 fn of_leader(spec: &ClusterSpec, views: &Views) -> Vec<Problem> {
     let all = views.leading_scheduler().into_iter().flat_map(|leader| &leader.problems);
     let counted = |problem: Problem| match problem.kind {
-        Kind::Outage => Some(problem),
+        Kind::Outage | Kind::Responses => Some(problem),
         // It has never changed the exit code of `status`.
         Kind::Receiver => Some(problem.into_warning()),
         Kind::Host | Kind::Memory => {

@@ -2,7 +2,6 @@ use super::Api;
 use crate::master_connection::ConnectionState;
 use crate::view::View;
 use mesoform_api::status::{AgentStatus, ContainerEngine};
-use mesoform_endpoints::Feed;
 use std::collections::BTreeMap;
 
 pub fn of(view: &View, api: &Api) -> AgentStatus {
@@ -17,8 +16,12 @@ pub fn of(view: &View, api: &Api) -> AgentStatus {
     }
     let privacy = api.guard.status();
     let mut findings = api.findings.borrow().clone();
-    findings
-        .extend(api.feed.iter().flat_map(Feed::network_findings).chain(privacy.problem.clone()));
+    findings.extend(privacy.problem.clone());
+    if let Some(feed) = &api.feed {
+        findings.extend(feed.network_findings());
+        let of_services = feed.problems.borrow().clone().into_iter();
+        findings.extend(of_services.filter(|problem| problem.replaces.is_some()));
+    }
     AgentStatus {
         hostname: api.info.hostname.clone(),
         agent_id: view.agent_id.as_ref().map(|id| id.as_str().to_owned()),

@@ -30,15 +30,12 @@ impl View {
         self.state.apps.keys().filter_map(move |id| self.app_problem(id, now))
     }
 
-    /// Whether clients can expect an answer: nobody has stopped the app, or is changing it.
+    /// Whether clients can expect an answer: nobody has suspended the app, or is changing it.
     pub fn should_serve(&self, app: &AppDefinition) -> bool {
         let state = &self.state;
-        let is_drained =
-            |instance: &std::sync::Arc<Instance>| state.drained.contains_key(&*instance.host);
         state.expected_instances(app) > state.ended_instances(app)
             && state.locks(&app.id).next().is_none()
             && !state.waits_for_transfer(app)
-            && !state.instances_of(&app.id).any(is_drained)
     }
 
     pub fn app_problem(&self, id: &AppId, now: Timestamp) -> Option<AppProblem> {

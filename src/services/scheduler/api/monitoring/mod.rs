@@ -72,7 +72,7 @@ impl Monitoring {
     pub(super) fn unknown_to_hosts(&self) -> Vec<Problem> {
         let list = self.problems.borrow();
         let all = list.problems.iter().chain(&list.warnings).map(|current| &current.problem);
-        let kinds = [Kind::Outage, Kind::Host, Kind::Memory, Kind::Receiver];
+        let kinds = [Kind::Outage, Kind::Host, Kind::Memory, Kind::Receiver, Kind::Responses];
         all.filter(|problem| kinds.contains(&problem.kind)).cloned().collect()
     }
 

@@ -66,6 +66,9 @@ impl Checker {
             });
             !had_peers || !finding.peers.is_empty()
         });
+        for errors in findings.iter_mut().filter(|finding| finding.kind == Kind::Responses) {
+            self.apps.explain_errors(errors, |app| users_of(facts, app));
+        }
         findings.extend(facts.of_apps(secrets, |app| self.hosts.host_of(app)));
         findings.extend(self.notices.iter().cloned());
         let of_hosts = self.hosts.findings(&rebooting, &self.apps, |app| users_of(facts, app));

@@ -12,7 +12,7 @@ use crate::feed::EndpointFeed;
 use crate::model::{AppId, Timestamp};
 use checker::{Checker, Known};
 use facts::Facts;
-use mesoform_alerts::{Notifier, Observation, Outages};
+use mesoform_alerts::{Notifier, Observation, Outages, Past};
 use mesoform_api::images::ContentUsage;
 use mesoform_api::monitoring::PastEvent;
 use mesoform_problems::name_cluster;
@@ -66,10 +66,16 @@ impl Monitor {
 
     async fn watch(&self, handle: &LeaderHandle, events: mpsc::Sender<PastEvent>) {
         let (shared, leading_since) = (&self.shared, Instant::now());
-        let is_new_cluster = handle.view().is_restoring || self.settings.discovery.is_local;
+        let past = if self.settings.discovery.is_local {
+            Past::OnDemand
+        } else if handle.view().is_restoring {
+            Past::Restored
+        } else {
+            Past::Watched
+        };
         let (mut notifier, mut outages) = loop {
             let notifier = Notifier::load(shared.sender.clone(), &shared.history.0);
-            match tokio::try_join!(notifier, Outages::load(&shared.history.0, is_new_cluster)) {
+            match tokio::try_join!(notifier, Outages::load(&shared.history.0, past)) {
                 Ok(loaded) => break loaded,
                 Err(_) => sleep(INTERVAL).await,
             }
