@@ -123,6 +123,10 @@ words! {
         /// The disk of the host's voter.
         FullDisk = "full-disk",
         FirewallReload = "firewall-reload",
+        /// The operator reloads the rules for containers, with one that closes a port.
+        ClosedPort = "closed-port",
+        /// A firewall drops the DNS queries of containers.
+        BlockedDns = "blocked-dns",
         /// Each of the host's rules, routes, addresses and links for containers, one after the other.
         Delete = "delete",
         /// A firewall drops the UDP port of the overlay network.
@@ -131,6 +135,8 @@ words! {
         /// From the next host.
         Disconnect = "disconnect",
         Partition = "partition",
+        /// From the other hosts, but not from the operator.
+        CutOff = "cut-off",
         Freeze = "freeze",
         PowerCut = "power-cut",
         Reboot = "reboot",

@@ -25,8 +25,9 @@ fn status_names_faults() {
     expect_problem(cluster, "the deployment of the app /sick is stuck");
 
     [h1, h2].iter().for_each(|other| rig.disconnect(h3, other));
-    expect_problem(cluster, "h3: its voter is cut off from the other voters");
     expect_problem(cluster, "h3: it cannot connect to h1, h2 (quorum port 2379, quorum port 2380)");
+    let lines_of_h3 = || cluster.status().stdout.matches("wrong: h3: ").count();
+    eventually("that is the only problem of h3", TIMEOUT, || lines_of_h3() == 1);
     [h1, h2].iter().for_each(|other| rig.connect(h3, other));
 
     scheduler_crashes(cluster, h2);

@@ -38,6 +38,7 @@ names! {
         TunnelMtu = "tunnel-mtu",
         TunnelPlain = "tunnel-plain",
         Overlay = "overlay",
+        DnsFilter = "dns-filter",
         ServiceAddresses = "service-addresses",
         Store = "store",
         App = "app",

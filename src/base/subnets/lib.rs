@@ -39,8 +39,7 @@ pub const ENGINE_NETWORK: &str = "mesoform";
 /// The label of [`ENGINE_NETWORK`] with its subnet. It also shows that mesoform has created the network.
 pub const SUBNET_LABEL: &str = "mesoform.subnet";
 
-/// An agent has this attribute while its obstacle for containers spares those that are in the overlay network, and
-/// publish no port.
+/// An agent has this attribute while its obstacle for containers spares those that are in the overlay network.
 pub const WORKS_ATTRIBUTE: &str = "mesoform_overlay_works";
 
 /// A host's part of the overlay network.

@@ -115,7 +115,7 @@ impl Format {
 /// For `POST /api/v2/alerts`. The labels identify an alert.
 pub fn for_alertmanager(cluster: &str, alerts: &[Alert]) -> Value {
     let entry = |Alert {
-                     problem: Problem { kind, subject, cause, cure, warning, .. },
+                     problem: Problem { kind, subject, cause, cure, warning, happened, .. },
                      began,
                      ended,
                      ..
@@ -123,7 +123,7 @@ pub fn for_alertmanager(cluster: &str, alerts: &[Alert]) -> Value {
         let mut entry = json!({
             "labels": { "alertname": "MesoformProblem", "cluster": cluster, "kind": kind, "subject": subject },
             "annotations": { "summary": cause, "description": cure },
-            "startsAt": began,
+            "startsAt": happened.unwrap_or(*began).min(*began),
         });
         if *warning {
             entry["labels"]["severity"] = json!("warning");

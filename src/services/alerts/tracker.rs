@@ -16,6 +16,8 @@ const END_SECONDS: [f64; 4] = [30.0, 30.0, 120.0, 480.0];
 const RETURN_SECONDS: f64 = 5.0;
 /// The least time between two messages about one open problem, by the number of its returns.
 const PAUSE_SECONDS: [f64; 7] = [0.0, 0.0, 0.0, 300.0, 600.0, 1800.0, 3600.0];
+/// An app at its memory limit is killed again within seconds.
+const KILL_PAUSE_SECONDS: f64 = 300.0;
 /// After this long without the problem, its returns are forgotten.
 const RELAPSE_SECONDS: f64 = 3600.0;
 /// A warning that becomes a problem within this time is the same event.
@@ -194,7 +196,8 @@ impl Tracker {
         };
         let relapses = last.relapses.saturating_add(1).min(PAUSE_SECONDS.len() as u8);
         let age = last.began.seconds_until(now);
-        let has_paused = age >= by_relapses(&PAUSE_SECONDS, last.relapses);
+        let least_pause = if problem.kind == Kind::MemoryKill { KILL_PAUSE_SECONDS } else { 0.0 };
+        let has_paused = age >= by_relapses(&PAUSE_SECONDS, last.relapses).max(least_pause);
         let has_happened_again = problem.happened > last.problem.happened;
         if last.ended.is_some() {
             let is_news = problem.happened.is_none() || has_happened_again && has_paused;
@@ -306,6 +309,13 @@ mod tests {
         let services = [Kind::Voter, Kind::Agent].into_iter().filter(|_| second < 70);
         let down = (4..40).contains(&second).then_some(Kind::Host);
         services.chain(down).map(|kind| on(host, kind)).collect()
+    }
+
+    #[test]
+    fn a_series_of_kills_is_sent_with_pauses() {
+        let kill = |second| vec![on("h1", Kind::MemoryKill).happened_at(at(second / 10 * 10))];
+        let sent = messages(&mut tracker(), 0..400, kill);
+        assert_eq!(Vec::from_iter(sent.iter().map(|(second, _)| *second)), [0, 300]);
     }
 
     #[test]

@@ -57,7 +57,7 @@ impl Iptables {
             let mut added =
                 if program == IPTABLES { missing_rules(table, &listing) } else { Vec::new() };
             for rule in &added {
-                change(program, table, "-I", rule).await?;
+                insert(program, table, &listing, rule).await?;
             }
             added.extend(update_tunnel_rules(program, table, &listing, ports).await?);
             let is_main_table = (program, table) == (IPTABLES, "filter");
@@ -93,10 +93,21 @@ fn docker_opens_bridge(listing: &str) -> bool {
         || has("FORWARD -j DOCKER-FORWARD") && has(&format!("DOCKER-FORWARD -i {BRIDGE} -j ACCEPT"))
 }
 
+/// Whether Docker also lets replies in, and lets containers reach each other.
+fn docker_passes_all(listing: &str) -> bool {
+    let has = |part: &str| rules_in(listing).any(|rule| rule.ends_with(part));
+    let has_replies =
+        has(&format!("-o {BRIDGE} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT"))
+            || listing.contains("--match-set docker-ext-bridges");
+    let has_neighbours = has(&format!("FORWARD -i {BRIDGE} -o {BRIDGE} -j ACCEPT"))
+        || has(&format!("DOCKER-FORWARD -i {BRIDGE} -j ACCEPT"));
+    docker_opens_bridge(listing) && has_replies && has_neighbours
+}
+
 /// `iptables -F` removes Docker's rules, but not its policy. These rules then let containers open connections, except to
 /// Docker's other networks. They come after all rules of the operator.
 fn egress_rules(listing: &str) -> Vec<String> {
-    if docker_opens_bridge(listing) || !listing.contains("-P FORWARD DROP") {
+    if docker_passes_all(listing) || !listing.contains("-P FORWARD DROP") {
         return Vec::new();
     }
     let mut rules = Vec::new();
@@ -141,10 +152,11 @@ async fn update_tunnel_rules(
     let found = Vec::from_iter(
         rules_in(listing).filter(|rule| rule.ends_with(TUNNEL_RULE_END)).map(str::to_owned),
     );
-    for (action, rules, others) in [("-I", &wanted, &found), ("-D", &found, &wanted)] {
-        for rule in rules.iter().filter(|rule| !others.contains(rule)) {
-            change(program, table, action, rule).await?;
-        }
+    for rule in wanted.iter().filter(|rule| !found.contains(rule)) {
+        insert(program, table, listing, rule).await?;
+    }
+    for rule in found.iter().filter(|rule| !wanted.contains(rule)) {
+        change(program, table, "-D", rule).await?;
     }
     wanted.retain(|rule| !found.contains(rule));
     Ok(wanted)
@@ -269,6 +281,30 @@ async fn change(program: &str, table: &str, action: &str, rule: &str) -> Result<
     run_checked(program, &format!("-w 10 -t {table} {action} {rule}")).await
 }
 
+async fn insert(program: &str, table: &str, listing: &str, rule: &str) -> Result<()> {
+    let (chain, rest) = rule.split_once(' ').unwrap_or((rule, ""));
+    let number = if table == "filter" { position(chain, listing) } else { 1 };
+    change(program, table, "-I", &format!("{chain} {number} {rest}")).await
+}
+
+/// The number for a new rule. It precedes the operator's rules about the host, but not those that close something on one
+/// of our interfaces, which may also be in Docker's chain for them.
+fn position(chain: &str, listing: &str) -> usize {
+    let comes_first = |rule: &&str| {
+        let names_ours = [BRIDGE, VXLAN, WIREGUARD].into_iter().any(|name| {
+            ["i", "o"].into_iter().any(|side| {
+                rule.contains(&format!(" -{side} {name} "))
+                    && !rule.contains(&format!("! -{side} "))
+            })
+        });
+        let closes = rule.ends_with(" -j DROP") || rule.contains(" -j REJECT");
+        names_ours && closes || *rule == format!("FORWARD -j {DOCKER_CHAIN}")
+    };
+    let rules =
+        Vec::from_iter(rules_in(listing).filter(|rule| rule.split(' ').next() == Some(chain)));
+    rules.iter().rposition(comes_first).map_or(1, |index| index + 2)
+}
+
 /// The zone of each interface and source.
 struct Zones(BTreeMap<String, String>);
 
@@ -355,12 +391,33 @@ mod tests {
     }
 
     #[test]
+    fn what_the_operator_closes_on_our_interfaces_stays_closed() {
+        let listing = "-A INPUT ! -i mesoform0 -j DROP\n-A FORWARD -j DOCKER-USER\n-A FORWARD -j DROP\n\
+            -A DOCKER-USER -i eth0 -j DROP\n-A DOCKER-USER -o mesoform0 -p tcp -m tcp --dport 22 -j DROP\n\
+            -A DOCKER-USER -j RETURN\n";
+        assert_eq!(
+            ["INPUT", "FORWARD", DOCKER_CHAIN].map(|chain| position(chain, listing)),
+            [1, 2, 3]
+        );
+    }
+
+    #[test]
     fn egress_rules_replace_only_the_lost_rules_of_docker() {
         assert!(egress_rules("-P FORWARD ACCEPT\n").is_empty());
-        let old = "-A FORWARD -i mesoform0 ! -o mesoform0 -j ACCEPT\n";
-        let new = "-A FORWARD -j DOCKER-FORWARD\n-A DOCKER-FORWARD -i mesoform0 -j ACCEPT\n";
+        let replies = "-o mesoform0 -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT";
+        let old = format!(
+            "-A FORWARD {replies}\n-A FORWARD -i mesoform0 ! -o mesoform0 -j ACCEPT\n\
+             -A FORWARD -i mesoform0 -o mesoform0 -j ACCEPT\n"
+        );
+        let new = format!(
+            "-A FORWARD -j DOCKER-FORWARD\n-A DOCKER-CT {replies}\n-A DOCKER-FORWARD -i mesoform0 -j ACCEPT\n"
+        );
         for of_docker in [old, new] {
-            assert!(egress_rules(&format!("-P FORWARD DROP\n{of_docker}")).is_empty());
+            let listing = format!("-P FORWARD DROP\n{of_docker}");
+            assert!(egress_rules(&listing).is_empty());
+            for rule in of_docker.lines() {
+                assert_eq!(egress_rules(&listing.replace(rule, "")).len(), 2, "{rule}");
+            }
         }
         assert_eq!(egress_rules("-P FORWARD DROP\n").len(), 2);
         let rules = egress_rules("-P FORWARD DROP\n-N DOCKER-USER\n");

@@ -50,7 +50,7 @@ impl Fault {
         match self.step.kind {
             Release | Restart | DockerUpdate => Message::None,
             Drain | Reboot if !self.has_db => Message::None,
-            Drain | Reboot | Kill | KillInstance | Delete => Message::Optional,
+            Drain | Reboot | Kill | KillInstance | Delete | ClosedPort => Message::Optional,
             Blackout | NoMajority | DataLoss => Message::Afterwards,
             _ => Message::AtOnce,
         }
@@ -72,12 +72,13 @@ impl Fault {
             Leak => &["memory"],
             DockerHang => &["docker", "engine"],
             FullDisk => &["disk", "space"],
-            FirewallReload => &["firewall", "rule"],
+            FirewallReload | ClosedPort => &["firewall", "rule"],
+            BlockedDns => &["dns"],
             Delete => &["firewall", "rule", "route", "address", "link", "interface", "bridge"],
             BlockedTunnel => &["tunnel", "overlay", "udp"],
             LargePackets => &["packet", "mtu"],
-            Disconnect => &["reach", "connect", "tunnel"],
-            Partition | Freeze | PowerCut | Reboot => AWAY,
+            Disconnect => &["reach", "connect", "tunnel", "cut off"],
+            Partition | CutOff | Freeze | PowerCut | Reboot => AWAY,
             Blackout => &["reboot"],
             NoMajority | DataLoss => &["leader", "majority", "voter", "quorum"],
             Release | Restart | Drain | DockerUpdate => &[],
@@ -109,6 +110,6 @@ impl Fault {
     /// Clients use the other balancers if a whole host is away.
     pub fn takes_host_away(&self) -> bool {
         use FaultKind::*;
-        matches!(self.step.kind, Partition | Freeze | PowerCut | Reboot)
+        matches!(self.step.kind, Partition | CutOff | Freeze | PowerCut | Reboot)
     }
 }

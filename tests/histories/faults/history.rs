@@ -86,9 +86,10 @@ fn pick<T: Copy>(choices: &[T], rng: &mut StdRng) -> T {
 
 impl Step {
     fn random(kind: FaultKind, daemon: Daemon, rng: &mut StdRng) -> Self {
+        use FaultKind::{BlockedDns, ClosedPort, Delete, FirewallReload, KillInstance};
         let places = match kind {
             // Other hosts may have no container.
-            FaultKind::KillInstance | FaultKind::Delete | FaultKind::FirewallReload => {
+            KillInstance | Delete | FirewallReload | ClosedPort | BlockedDns => {
                 &[Place::Web, Place::Db]
             }
             _ => Place::ALL,

@@ -13,6 +13,8 @@ use std::fs;
 use std::thread::sleep;
 use std::time::Duration;
 
+/// No container listens there.
+pub const CLOSED_PORT: u16 = 7778;
 const TIMEOUT: Duration = Duration::from_secs(180);
 /// Longer than the cluster waits for a silent agent.
 const REBOOT_TIME: Duration = Duration::from_secs(15);
@@ -83,6 +85,15 @@ pub fn inject(site: &Site<'_>, fault: &Fault, meanwhile: impl FnOnce()) {
             host.move_voter_to_own_disk();
         }
         FaultKind::FirewallReload => run("nft flush ruleset"),
+        FaultKind::ClosedPort => {
+            let rule = format!("-A DOCKER-USER -o mesoform0 -p tcp --dport {CLOSED_PORT} -j DROP");
+            let rules =
+                format!(r"*filter\n-F DOCKER-USER\n{rule}\n-A DOCKER-USER -j RETURN\nCOMMIT\n");
+            run(&format!("printf '{rules}' | iptables-restore --noflush"));
+        }
+        FaultKind::BlockedDns => {
+            while_dropping(host, &["INPUT -i mesoform0 -p udp --dport 53".to_owned()], meanwhile);
+        }
         FaultKind::Delete => {
             // The kernel refuses to delete a table that a running service owns.
             let deletion = host.run(&fault.step.filter);
@@ -105,6 +116,12 @@ pub fn inject(site: &Site<'_>, fault: &Fault, meanwhile: impl FnOnce()) {
             rig.isolate(host);
             meanwhile();
             rig.reconnect(host);
+        }
+        FaultKind::CutOff => {
+            let others = || site.hosts.iter().filter(|other| other.name() != host.name());
+            others().for_each(|other| rig.disconnect(host, other));
+            meanwhile();
+            others().for_each(|other| rig.connect(host, other));
         }
         FaultKind::Freeze => {
             host.pause();

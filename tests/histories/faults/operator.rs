@@ -3,7 +3,7 @@
 use super::PROJECT;
 use super::fault::{Fault, Message};
 use super::history::Step;
-use super::inject::inject;
+use super::inject::{CLOSED_PORT, inject};
 use super::reports::Reports;
 use super::traffic::{self, Traffic};
 use super::verdict::{NAMING_TIME, Observation};
@@ -17,6 +17,7 @@ use crate::rule::{Rule, Violation};
 use crate::site::{HEALING_TIME, Site};
 use crate::words::{FaultKind, Place, Service};
 use mesoform_tests::{Host, eventually};
+use serde_json::json;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -25,6 +26,8 @@ const GRACE: Duration = Duration::from_secs(30);
 /// After the cluster is well again, alerts still belong to the fault for this long.
 const QUIET_TIME: Duration = Duration::from_secs(8);
 const RESTART_DOCKER: &str = "systemctl restart docker";
+/// The exit code of `timeout`.
+const TIMED_OUT: i32 = 124;
 const PAUSE: Duration = Duration::from_millis(500);
 
 pub struct Operator<'a> {
@@ -110,10 +113,15 @@ impl Operator<'_> {
             instances: &instances,
         };
         let recovery = if fault.step.kind == FaultKind::FirewallReload {
-            self.expect_requests(ended).and_then(|()| self.restart_docker(fault, began))
+            self.expect_requests(ended)
+                .and_then(|()| self.expect_new_instance(fault, began))
+                .and_then(|()| self.restart_docker(fault))
         } else {
             self.expect_recovery(ended)
         };
+        if fault.step.kind == FaultKind::ClosedPort {
+            violations.extend(self.expect_closed_port(fault).err());
+        }
         let has_recovered = recovery.is_ok();
         violations.extend(recovery.err());
         let message_deadline = match fault.message() {
@@ -151,6 +159,7 @@ impl Operator<'_> {
         let is_mute = fault.step.kind == FaultKind::MuteLeader;
         let mut alerts = self.webhook.alerts_since(began);
         alerts.retain(|alert| !(alert.kind == "disk-speed" || is_mute && alert.kind == "receiver"));
+        alerts.retain(|alert| !alert.has_happened_before(began));
         alerts
     }
 
@@ -175,12 +184,45 @@ impl Operator<'_> {
         Err(Rule::Heals.broken(format!("requests still fail: {failures}\n{reports}")))
     }
 
-    /// Only Docker can write its own rules again, and only the operator restarts it.
-    fn restart_docker(&self, fault: &Fault, began: Instant) -> Result<(), Violation> {
-        let asks_for_it = |alert: &Alert| alert.cure.contains(RESTART_DOCKER);
+    /// When the alert has arrived, the host can still start a service that publishes a port.
+    fn expect_new_instance(&self, fault: &Fault, began: Instant) -> Result<(), Violation> {
+        let asks_for_restart = |alert: &Alert| alert.cure.contains(RESTART_DOCKER);
         wait_until(began + NAMING_TIME, || {
-            self.webhook.alerts_since(began).iter().any(asks_for_it)
+            self.webhook.alerts_since(began).iter().any(asks_for_restart)
         });
+        let service = json!({
+            "image": "debian:12", "init": true, "restart": "always", "ports": ["8000"],
+            "command": ["busybox", "httpd", "-f", "-p", "8000"],
+            "deploy": { "placement": { "constraints": [format!("node.hostname == {}", fault.host_name())] } },
+        });
+        let compose = json!({ "name": "newcomer", "services": { "web": service } });
+        std::fs::write(self.site.rig.dir().join("compose.yaml"), compose.to_string()).unwrap();
+        let deployment = self.site.mesoform(&["app", "deploy", "compose.yaml", "--timeout", "40"]);
+        self.site.mesoform(&["app", "remove", "newcomer", "--yes", "--force"]);
+        if deployment.success() {
+            return Ok(());
+        }
+        Err(Rule::Heals.broken(format!("the host cannot start a service\n{deployment}")))
+    }
+
+    /// Without the operator's rule, a container would refuse the connection at once.
+    fn expect_closed_port(&self, fault: &Fault) -> Result<(), Violation> {
+        let [host, other] =
+            [fault.host, fault.next_host()].map(|number| &self.site.hosts[number - 1]);
+        let format = "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}";
+        let address =
+            host.run(&format!("docker inspect -f '{format}' $(docker ps -q | head -n 1)"));
+        let connect = format!("timeout 3 bash -c '</dev/tcp/{}/{CLOSED_PORT}'", address.text());
+        let (attempt, rules) = (other.run(&connect), host.run("iptables -S"));
+        host.run("iptables -S DOCKER-USER | sed -n '/-j DROP/s/^-A/-D/p' | xargs -L 1 iptables");
+        if attempt.code == TIMED_OUT {
+            return Ok(());
+        }
+        Err(Rule::ClosedStaysClosed.broken(format!("{attempt}\n{rules}")))
+    }
+
+    /// Only Docker can write its own rules again, and only the operator restarts it.
+    fn restart_docker(&self, fault: &Fault) -> Result<(), Violation> {
         self.site.hosts[fault.host - 1].run(RESTART_DOCKER).expect_success();
         self.expect_recovery(Instant::now())
     }

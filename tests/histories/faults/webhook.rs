@@ -97,6 +97,13 @@ impl Alert {
         [&self.kind, &self.subject, &self.starts_at]
     }
 
+    /// Repeated repairs and kills are sent with pauses, so this one may belong to an earlier fault.
+    pub fn has_happened_before(&self, time: Instant) -> bool {
+        let time = jiff::Timestamp::now() - time.elapsed();
+        ["repaired", "memory-kill"].contains(&self.kind.as_str())
+            && self.starts_at.parse::<jiff::Timestamp>().unwrap() < time
+    }
+
     /// Whether the text that a chat shows has one of these words.
     pub fn says_one_of(&self, words: &[impl AsRef<str>]) -> bool {
         let cause = self.cause.to_lowercase();

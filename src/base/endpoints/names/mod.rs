@@ -16,6 +16,9 @@ use mesoform_mesos::GroupNames;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// Asks for the root's TXT record in the class CHAOS, which the DNS service refuses without asking another server.
+pub const PROBE_QUERY: [u8; 17] = [0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 16, 0, 3];
+
 /// Below it, `NAME.APP.GROUP` has the address of the container that asks, since programs listen on their own names.
 pub const OWN_ZONE: &str = ".self.mesos";
 

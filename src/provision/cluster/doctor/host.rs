@@ -251,8 +251,8 @@ fn check_engine(diagnosis: &mut Diagnosis, host: &ExaminedHost) {
     let severity = if is_wanted { Problem } else { Warning };
     let finding = match &host.system.engine {
         Engine::Running(_) if host.system.has_lost_engine_rules => {
-            let message = "Docker's firewall rules are gone, so it cannot publish \
-                ports; without `live-restore`, a restart of Docker also restarts the containers";
+            let message = "Docker's firewall rules are gone, which cuts off its \
+                own networks; without `live-restore`, a restart of Docker also restarts the containers";
             host.finding(Check::Engine, Problem, message, "systemctl restart docker")
         }
         Engine::Running(name) => return diagnosis.observe(Check::Engine, name, 1),

@@ -12,7 +12,13 @@ impl Health {
         // `up` only warns about these.
         self.warnings
             .retain(|warning| ![Kind::BalancerReport, Kind::DnsReport].contains(&warning.kind));
-        let mut findings = of_leader(spec, views);
+        // SSH may still reach a host that cannot connect to the others.
+        let is_lost = |host: &str| {
+            let report = reports.get(host).and_then(|report| report.as_ref().ok());
+            views.unreachable.contains(&host)
+                || report.is_some_and(|report| !report.failed_connections.is_empty())
+        };
+        let mut findings = of_leader(spec, views, is_lost);
         for (host, report) in reports {
             let Ok(report) = report else {
                 // It explains why other hosts do not reach it.
@@ -35,6 +41,15 @@ impl Health {
                     effect.kind = found.kind;
                 }
             }
+            // Failed connections between the same hosts are the same fault.
+            let ends = Vec::from_iter(found.host.iter().chain(&found.peers));
+            for same in self.problems.iter_mut().filter(|_| !found.warning && ends.len() > 1) {
+                if same.kind == Kind::Host
+                    && same.host.as_ref().is_some_and(|host| ends.contains(&host))
+                {
+                    same.kind = found.kind;
+                }
+            }
             // The report of the service itself is newer, and says more.
             if found.replaces.is_none() {
                 self.add(found);
@@ -47,9 +62,12 @@ impl Health {
         let is_effect =
             |problem: &HealthProblem| !problem.permanent && explains(lost, problem.kind);
         self.problems.retain(|problem| problem.host != lost.host || !is_effect(problem));
-        let own = self.problems.iter_mut().find(|problem| problem.host == lost.host);
-        if let Some(problem) = own.filter(|_| !lost.apps.is_empty()) {
-            problem.message += &format!(" (this affects {})", lost.apps.join(", "));
+        match self.problems.iter_mut().find(|problem| problem.host == lost.host) {
+            Some(own) if !lost.apps.is_empty() => {
+                own.message += &format!(" (this affects {})", lost.apps.join(", "));
+            }
+            None if !lost.cure.is_empty() => self.add(lost.clone()),
+            _ => {}
         }
     }
 
@@ -76,15 +94,13 @@ impl Health {
 }
 
 /// What no host knows, or no longer reports because it is down.
-fn of_leader(spec: &ClusterSpec, views: &Views) -> Vec<Problem> {
+fn of_leader(spec: &ClusterSpec, views: &Views, is_lost: impl Fn(&str) -> bool) -> Vec<Problem> {
     let all = views.leading_scheduler().into_iter().flat_map(|leader| &leader.problems);
     let counted = |problem: Problem| match problem.kind {
         Kind::Outage | Kind::Responses => Some(problem),
         // It has never changed the exit code of `status`.
         Kind::Receiver => Some(problem.into_warning()),
-        Kind::Host | Kind::Memory => {
-            views.unreachable.contains(&problem.host.as_deref()?).then_some(problem)
-        }
+        Kind::Host | Kind::Memory => is_lost(problem.host.as_deref()?).then_some(problem),
         _ => None,
     };
     all.map(|problem| with_inventory_names(spec, problem.clone())).filter_map(counted).collect()

@@ -13,31 +13,42 @@ use tokio::process::Command;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Loss {
     Networks,
-    /// The overlay service has rules of its own for the other traffic of its containers.
-    PublishedPorts,
+    /// The overlay service has rules of its own for its containers.
+    OtherNetworks,
 }
 
 impl Loss {
-    /// Docker cannot create the bridge of the overlay network without its rules.
-    pub(super) fn of_host() -> Self {
-        if Path::new("/sys/class/net").join(BRIDGE_INTERFACE).exists() {
-            Self::PublishedPorts
+    /// Lets Docker publish ports again, if the overlay network has its bridge. Docker cannot create that without its rules.
+    pub(super) async fn limit() -> Self {
+        let has_bridge = Path::new("/sys/class/net").join(BRIDGE_INTERFACE).exists();
+        if has_bridge && ensure_chain("filter").await && ensure_chain("nat").await {
+            Self::OtherNetworks
         } else {
             Self::Networks
         }
     }
 
-    /// `doctor` looks for the start of these texts in the status of the agent's unit.
     pub(super) fn reason(self) -> &'static str {
         match self {
             Self::Networks => {
                 "Docker's firewall rules are gone, which also cuts off running containers outside the host's network"
             }
-            Self::PublishedPorts => {
-                "Docker's firewall rules are gone, so it cannot publish ports, although the overlay network works"
+            Self::OtherNetworks => {
+                "Docker's firewall rules are gone, which affects only containers outside the overlay network"
             }
         }
     }
+}
+
+/// Returns whether the chain exists in which Docker publishes ports. No rule leads to a new one, so this opens no port:
+/// Docker's proxy serves them, and the host's firewall decides who reaches it.
+async fn ensure_chain(table: &str) -> bool {
+    for action in ["-S", "-N"] {
+        if output("iptables", &["-w", "-t", table, action, "DOCKER"]).await.is_some() {
+            return true;
+        }
+    }
+    false
 }
 
 /// The files of the host's own Docker. A rootless one, or one in a virtual machine, has its rules elsewhere.

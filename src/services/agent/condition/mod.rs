@@ -113,7 +113,7 @@ impl HostCondition {
                 Tasks::Containers => obstacle::CONTAINERS,
             };
             attributes.push(Attribute::text(name, reason));
-            if *kind == Kind::Network && self.lost_rules == Some(Loss::PublishedPorts) {
+            if *kind == Kind::Network && self.lost_rules == Some(Loss::OtherNetworks) {
                 attributes.push(Attribute::text(WORKS_ATTRIBUTE, "yes"));
             }
         }
@@ -142,7 +142,7 @@ mod tests {
         let attributes = |c: &HostCondition| json!(attributes_json(&c.attributes()));
         assert_eq!(attributes(&condition), json!({"containerizers": "docker,mesos"}));
 
-        for (loss, works) in [(Loss::Networks, None), (Loss::PublishedPorts, Some("yes"))] {
+        for (loss, works) in [(Loss::Networks, None), (Loss::OtherNetworks, Some("yes"))] {
             let flushed =
                 attributes(&HostCondition { lost_rules: Some(loss), ..condition.clone() });
             assert_eq!(flushed["containerizers"], "docker,mesos");

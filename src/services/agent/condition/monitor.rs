@@ -95,7 +95,8 @@ impl Monitor {
                     tokio::time::sleep(SEARCH_INTERVAL).await;
                     is_lost = self.has_lost_rules().await;
                 }
-                self.update(|condition| condition.lost_rules = is_lost.then(Loss::of_host));
+                let loss = if is_lost { Some(Loss::limit().await) } else { None };
+                self.update(|condition| condition.lost_rules = loss);
                 checked = state;
             }
             tokio::time::sleep(FIREWALL_INTERVAL).await;

@@ -1,5 +1,6 @@
 //! Measures what apps would notice on this host: its disks, memory, kernel settings, instances, and the overlay network.
 
+mod dns;
 mod kernel;
 mod links;
 mod memory;
@@ -30,7 +31,8 @@ pub async fn keep_current(api: Api, settings: AgentSettings, feed: Option<Feed>)
     });
     let (has_overlay, of_overlay) =
         (settings.containers.overlay.is_some(), watch::Sender::default());
-    let of_services = watch::Sender::default();
+    let (of_services, of_dns) =
+        (watch::Sender::default(), watch::Sender::<Option<Problem>>::default());
     let probe = async {
         if let Some((feed, network_file)) = feed.as_ref().zip(settings.containers.overlay.as_ref())
         {
@@ -75,6 +77,7 @@ pub async fn keep_current(api: Api, settings: AgentSettings, feed: Option<Feed>)
                 ),
             );
             found.extend(of_services.borrow().clone());
+            found.extend(of_dns.borrow().clone());
             api.findings.send_modify(|all| {
                 all.retain(memory::is_about_memory);
                 all.extend(found);
@@ -89,8 +92,10 @@ pub async fn keep_current(api: Api, settings: AgentSettings, feed: Option<Feed>)
     // A cluster on one machine shares it with the user's programs.
     let owns_host = settings.launcher == Launcher::Systemd;
     let of_host = OptionFuture::from(owns_host.then(|| memory::watch_host(&api)));
+    let server = settings.containers.dns.as_ref().filter(|_| owns_host).map(|dns| dns.address);
     tokio::join!(
         probe,
+        OptionFuture::from(server.map(|server| dns::keep_probing(&api, server, &of_dns))),
         links::keep_restoring(&api, &settings, feed.as_ref()),
         collect,
         of_host,

@@ -1,5 +1,6 @@
 //! The query with which the watchdog checks the server.
 
+use mesoform_endpoints::names::PROBE_QUERY;
 use socket2::Socket;
 use std::io;
 use std::net::SocketAddr;
@@ -7,8 +8,6 @@ use std::time::Duration;
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
 
-/// Asks for the root's TXT record in the class CHAOS, which the server refuses without asking another one.
-const QUERY: [u8; 17] = [0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 16, 0, 3];
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 pub struct Probe {
@@ -23,8 +22,8 @@ impl Probe {
         let client = UdpSocket::bind((self.address.ip(), 0)).await?;
         client.connect(self.address).await?;
         loop {
-            client.send(&QUERY).await?;
-            if timeout(RETRY_INTERVAL, client.recv(&mut [0; QUERY.len()])).await.is_ok() {
+            client.send(&PROBE_QUERY).await?;
+            if timeout(RETRY_INTERVAL, client.recv(&mut [0; PROBE_QUERY.len()])).await.is_ok() {
                 return Ok(());
             }
             // Fails if no query waits for the server.

@@ -96,9 +96,7 @@ impl Offer {
 fn needs_only_overlay(app: &AppDefinition) -> bool {
     let is_overlay =
         |network: &Network| network.name.as_deref().is_none_or(|name| name == ENGINE_NETWORK);
-    app.pod().is_none()
-        && app.networks.iter().all(is_overlay)
-        && app.port_mappings().iter().all(|mapping| mapping.host_port.is_none())
+    app.pod().is_none() && app.networks.iter().all(is_overlay)
 }
 
 /// Formats a number for constraints, with at most three decimals and no trailing zeros.

@@ -63,6 +63,12 @@ impl Gauge {
             is_recent(self.last_short).then_some(Level::Short)
         }
     }
+
+    /// Whether the last sample has shown the level. Otherwise an earlier one has.
+    pub fn is_current(&self, level: Level) -> bool {
+        self.last_sample
+            == if level == Level::Short { self.last_short } else { self.last_exhausted }
+    }
 }
 
 #[cfg(test)]
@@ -122,5 +128,12 @@ mod tests {
         let after =
             |seconds| level([vec![sample(700, 10)], vec![sample(700, 500); seconds]].concat());
         assert_eq!([after(29), after(30)], [Some(Exhausted), None]);
+
+        let (mut gauge, start) = (Gauge::default(), Instant::now());
+        let is_current = [(10, 0), (500, 1)].map(|(mib, second)| {
+            let level = gauge.add(sample(700, mib), start + Duration::from_secs(second));
+            gauge.is_current(level.unwrap())
+        });
+        assert_eq!(is_current, [true, false]);
     }
 }

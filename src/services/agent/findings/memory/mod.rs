@@ -29,17 +29,22 @@ type Usage = BTreeMap<Owner, u64>;
 pub async fn watch_host(api: &Api) {
     let (mut gauge, mut usage, mut next_measurement) =
         (Gauge::default(), Usage::new(), Instant::now());
-    let source = Source::of_this_host();
+    let (source, mut shown) = (Source::of_this_host(), Sample::default());
     loop {
         let sample = source.sample();
         let level = gauge.add(sample, Instant::now());
-        if level.is_some() && Instant::now() >= next_measurement {
+        // After a kill, the finding still describes the shortage.
+        let is_current = level.is_some_and(|level| gauge.is_current(level));
+        if is_current {
+            shown = sample;
+        }
+        if is_current && Instant::now() >= next_measurement {
             // The main loop may wait for the disk.
             if let Ok(Some(measured)) = timeout(INTERVAL, measure_tasks(api)).await {
                 (usage, next_measurement) = (measured, Instant::now() + TASK_INTERVAL);
             }
         }
-        publish(api, Kind::Memory, level.map(|level| shortage(level, sample, &usage)));
+        publish(api, Kind::Memory, level.map(|level| shortage(level, shown, &usage)));
         sleep(INTERVAL).await;
     }
 }

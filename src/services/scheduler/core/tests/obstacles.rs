@@ -56,19 +56,17 @@ fn lost_firewall_rules_affect_only_new_containers_outside_the_hosts_network() {
 }
 
 #[test]
-fn lost_firewall_rules_spare_the_overlay_network_without_published_ports() {
+fn lost_firewall_rules_spare_the_overlay_network() {
     let mut simulation = Simulation::with_agents(1);
     set_attribute(&mut simulation, 0, "containerizers", "docker,mesos");
     set_attribute(&mut simulation, 0, obstacle::CONTAINERS, "no rules");
     set_attribute(&mut simulation, 0, mesoform_subnets::WORKS_ATTRIBUTE, "yes");
-    for (id, mapping) in [
-        ("/private", json!({ "containerPort": 80 })),
-        ("/published", json!({ "containerPort": 80, "hostPort": 0 })),
-    ] {
+    for (id, network) in [("/overlay", json!({})), ("/other", json!({ "name": "other" }))] {
+        let mapping = json!({ "containerPort": 80, "hostPort": 0 });
         let container = json!({ "docker": { "image": "nginx" }, "portMappings": [mapping] });
-        simulation.create(json!({ "id": id, "container": container, "networks": [{}] }));
+        simulation.create(json!({ "id": id, "container": container, "networks": [network] }));
     }
-    simulation.send_offers().run_all_tasks().expect_running("/private", 1);
+    simulation.send_offers().run_all_tasks().expect_running("/overlay", 1);
     assert_eq!(reason(&simulation), "1 agent cannot start the app (h1: no rules)");
 }
 

@@ -66,14 +66,17 @@ impl Checker {
             });
             !had_peers || !finding.peers.is_empty()
         });
+        let mut quiet = BTreeSet::new();
         for errors in findings.iter_mut().filter(|finding| finding.kind == Kind::Responses) {
-            self.apps.explain_errors(errors, |app| users_of(facts, app));
+            if self.apps.explain_errors(errors, |app| users_of(facts, app)) {
+                quiet.insert((errors.kind, errors.subject.clone()));
+            }
         }
         findings.extend(facts.of_apps(secrets, |app| self.hosts.host_of(app)));
         findings.extend(self.notices.iter().cloned());
         let of_hosts = self.hosts.findings(&rebooting, &self.apps, |app| users_of(facts, app));
         rebooting.retain(|host| !self.hosts.is_noticed(host, &self.apps, facts.now));
-        let mut quiet = BTreeSet::from_iter(rebooting.into_iter().map(|host| (Kind::Host, host)));
+        quiet.extend(rebooting.into_iter().map(|host| (Kind::Host, host)));
         let restarts = findings.iter().filter(|finding| self.hosts.explains_restart(finding));
         quiet.extend(restarts.map(|restart| (restart.kind, restart.subject.clone())));
         (judge(of_hosts.into_iter().chain(findings)), quiet)

@@ -69,14 +69,20 @@ impl DownApps {
     }
 
     /// Blames the errors of an app on one that it needs, if that is down, or just was. `users_of` returns the apps that
-    /// need an app.
-    pub fn explain_errors(&self, errors: &mut Problem, users_of: impl Fn(&str) -> Vec<String>) {
+    /// need an app. Returns whether that outage has its own message.
+    pub fn explain_errors(
+        &self,
+        errors: &mut Problem,
+        users_of: impl Fn(&str) -> Vec<String>,
+    ) -> bool {
         let app = &errors.subject;
         let mut down = self.outages.keys().chain(self.returned_at.keys());
-        if let Some(needed) = down.find(|other| *other != app && users_of(other).contains(app)) {
-            errors.cause += &format!(", after {needed} went down");
-            errors.cure = format!("`mesoform app events {needed} --since 1h` shows why");
-        }
+        let Some(needed) = down.find(|other| *other != app && users_of(other).contains(app)) else {
+            return false;
+        };
+        errors.cause += &format!(", after {needed} went down");
+        errors.cure = format!("`mesoform app events {needed} --since 1h` shows why");
+        self.outages.get(needed).is_none_or(|outage| outage.is_reported)
     }
 }
 
@@ -124,7 +130,8 @@ mod tests {
             let now = Timestamp::from_millis(step * 20_000);
             apps.observe([db].into_iter(), &BTreeSet::new(), now);
             let mut errors = Problem::new(Kind::Responses, "/web", "errors", "roll back");
-            apps.explain_errors(&mut errors, |_| vec!["/web".to_owned()]);
+            let is_quiet = apps.explain_errors(&mut errors, |_| vec!["/web".to_owned()]);
+            assert_eq!(is_quiet, (2..5).contains(&step), "the outage is reported when it ends");
             errors.cause == "errors, after /db went down" && errors.cure.contains("/db")
         };
         let found = Vec::from_iter("s-ssss".chars().zip(0..).map(&mut blames_db));
