@@ -18,6 +18,9 @@ pub const CRASH_WINDOW: Duration = Duration::from_secs(300);
 /// A loop is over at the earliest when the service has not crashed for this long.
 const MIN_STABLE: Duration = Duration::from_secs(15);
 
+/// The subject of an obstacle, after its host, if the engine does not run. One that hangs is `engine`.
+pub const STOPPED_ENGINE: &str = "stopped-engine";
+
 pub const START_SERVICE: &str =
     "`mesoform status` names the cause, and `mesoform up` starts stopped services";
 pub const SET_CLOCK: &str = "start an NTP client there (`timedatectl set-ntp true`; if the host has none, install chrony first)";
@@ -61,7 +64,7 @@ pub fn is_crash_loop(ages: &[Duration]) -> bool {
 pub fn of_obstacle(tasks: &str, kind: &str, reason: &str) -> Problem {
     let tasks = if tasks == "containers" { tasks } else { "tasks" };
     let cure = match kind {
-        "engine" => {
+        "engine" | STOPPED_ENGINE => {
             "run `systemctl restart docker` there (or `podman.socket`); the agent then continues automatically"
         }
         "network" => {

@@ -2,7 +2,7 @@
 
 use mesoform_api::Timestamp;
 use mesoform_api::monitoring::{CurrentProblem, Kind, Problem};
-use mesoform_problems::{Verdict, is_of_a_service};
+use mesoform_problems::{Verdict, is_of_a_service, rules};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +31,9 @@ fn patience(problem: &Problem) -> f64 {
         _ if problem.happened.is_some() => 0.0,
         Kind::Cluster | Kind::Voter | Kind::Master | Kind::Scheduler | Kind::Agent => 6.0,
         // An update of Docker stops it for a while, and the containers run on.
-        Kind::Obstacle => 35.0,
+        Kind::Obstacle if problem.subject.ends_with(rules::STOPPED_ENGINE) => 45.0,
+        // The agent names its kind a little after the master has listed it.
+        Kind::Obstacle => 6.0,
         // The other end of the path may report later.
         Kind::Tunnel | Kind::TunnelFilter | Kind::TunnelMtu => 8.0,
         Kind::Overlay => 15.0,

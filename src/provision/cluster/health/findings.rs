@@ -57,11 +57,15 @@ impl Health {
         }
     }
 
-    /// Drops the problems of its services, and adds its apps, which only the leader knows.
+    /// Drops the problems of its services and of the agents that need its master, and adds its apps, which only the leader knows.
     fn explain_lost_host(&mut self, lost: &Problem) {
         let is_effect =
             |problem: &HealthProblem| !problem.permanent && explains(lost, problem.kind);
-        self.problems.retain(|problem| problem.host != lost.host || !is_effect(problem));
+        let lacks_master = |problem: &HealthProblem| {
+            self.leading_master == lost.host && problem.kind == Kind::Agent && !problem.stopped
+        };
+        let is_there = |problem: &HealthProblem| problem.host == lost.host || lacks_master(problem);
+        self.problems.retain(|problem| !(is_there(problem) && is_effect(problem)));
         match self.problems.iter_mut().find(|problem| problem.host == lost.host) {
             Some(own) if !lost.apps.is_empty() => {
                 own.message += &format!(" (this affects {})", lost.apps.join(", "));

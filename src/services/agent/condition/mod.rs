@@ -13,8 +13,10 @@ pub use monitor::Monitor;
 
 use crate::engine::EngineInfo;
 use firewall::Loss;
+use mesoform_api::monitoring::Problem;
 use mesoform_mesos::CONTAINERIZERS;
 use mesoform_mesos::{AgentInfo, Attribute, obstacle};
+use mesoform_problems::rules;
 use mesoform_subnets::WORKS_ATTRIBUTE;
 use serde::Serialize;
 
@@ -26,6 +28,8 @@ pub struct HostCondition {
     pub last_engine: Option<EngineInfo>,
     /// The host has an engine, but it does not answer.
     pub engine_error: Option<String>,
+    /// Whether the error is that no process has its socket open.
+    pub is_engine_stopped: bool,
     /// A disk of the engine is full or read-only.
     pub engine_disk_error: Option<String>,
     /// Docker's firewall rules are gone.
@@ -59,19 +63,22 @@ enum Kind {
     Network,
 }
 
-impl Obstacle {
-    pub fn finding(&self) -> mesoform_api::monitoring::Problem {
-        let tasks = if self.tasks == Tasks::All { "all" } else { "containers" };
-        let kind = match self.kind {
-            Kind::Disk => "disk",
-            Kind::Engine => "engine",
-            Kind::Network => "network",
-        };
-        mesoform_problems::rules::of_obstacle(tasks, kind, &self.reason)
-    }
-}
-
 impl HostCondition {
+    /// One for each obstacle.
+    pub fn findings(&self) -> Vec<Problem> {
+        let finding = |Obstacle { tasks, kind, reason }| {
+            let tasks = if tasks == Tasks::All { "all" } else { "containers" };
+            let kind = match kind {
+                Kind::Disk => "disk",
+                Kind::Engine if self.is_engine_stopped => rules::STOPPED_ENGINE,
+                Kind::Engine => "engine",
+                Kind::Network => "network",
+            };
+            rules::of_obstacle(tasks, kind, &reason)
+        };
+        self.obstacles().into_iter().map(finding).collect()
+    }
+
     /// The engine, if it answers.
     pub fn engine(&self) -> Option<&EngineInfo> {
         self.last_engine.as_ref().filter(|_| self.engine_error.is_none())

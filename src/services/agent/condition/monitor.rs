@@ -149,6 +149,8 @@ fn apply_search(condition: &mut HostCondition, result: SearchResult) {
     let stopped = |socket: &PathBuf| {
         format!("{name} has stopped: no process listens on {}", socket.display())
     };
+    condition.is_engine_stopped =
+        matches!(result, SearchResult::Stopped(_) | SearchResult::NoSocket);
     condition.engine_error = match result {
         SearchResult::Found(engine) => {
             if condition.engine() != Some(&engine) {

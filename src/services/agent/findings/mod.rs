@@ -52,8 +52,7 @@ pub async fn keep_current(api: Api, settings: AgentSettings, feed: Option<Feed>)
         let mut ended = unreplaced::Watch::default();
         loop {
             let tasks = api.ask(Event::LiveTasks).await.unwrap_or_default();
-            let obstacles = api.condition.borrow().obstacles();
-            let mut found = Vec::from_iter(obstacles.iter().map(|obstacle| obstacle.finding()));
+            let mut found = api.condition.borrow().findings();
             found.extend(disks.warnings());
             found.extend(mesoform_notify::recent_restarts());
             // Docker closes the host to other forwarded packets only if it switches forwarding on itself, at its start.

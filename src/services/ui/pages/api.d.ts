@@ -289,6 +289,7 @@ declare namespace Api {
     host?: string | null;
     peers?: Array<string>;
     apps?: Array<string>;
+    replaces?: KindOfProblem | null;
     happened?: Timestamp | null;
     since: Timestamp;
   };
@@ -493,7 +494,7 @@ declare namespace Api {
   };
   type JobState = "starting" | "running" | "unreachable" | "retrying" | "stopping" | "succeeded" | "failed" | "timed-out" | "lost" | "killed" | "unknown" | "new" | "disabled" | "waiting" | "queued";
   type KeptBecause = "unknown" | "ready" | "starting";
-  type KindOfProblem = "cluster" | "outage" | "host" | "memory" | "memory-kill" | "clock" | "certificate" | "voter" | "master" | "scheduler" | "agent" | "balancer" | "dns" | "agent-report" | "balancer-report" | "dns-report" | "restarted" | "repaired" | "obstacle" | "checks" | "unreplaced" | "live-restore" | "kernel" | "kernel-file" | "disk-space" | "disk-inodes" | "disk-speed" | "overlay-service" | "tunnel" | "tunnel-filter" | "tunnel-mtu" | "tunnel-plain" | "overlay" | "service-addresses" | "store" | "app" | "responses" | "spread" | "exposure" | "job" | "backup" | "backup-gap" | "old-copy" | "import" | "verification" | "missing-objects" | "unsaved-volume" | "unsaved-path" | "unsaved-by-dump" | "receiver" | "test" | "unknown";
+  type KindOfProblem = "cluster" | "outage" | "host" | "memory" | "memory-kill" | "clock" | "certificate" | "voter" | "master" | "scheduler" | "agent" | "balancer" | "dns" | "agent-report" | "balancer-report" | "dns-report" | "restarted" | "repaired" | "obstacle" | "checks" | "unreplaced" | "live-restore" | "kernel" | "kernel-file" | "disk-space" | "disk-inodes" | "disk-speed" | "overlay-service" | "tunnel" | "tunnel-filter" | "tunnel-mtu" | "tunnel-plain" | "overlay" | "dns-filter" | "service-addresses" | "store" | "app" | "responses" | "spread" | "exposure" | "job" | "backup" | "backup-gap" | "old-copy" | "import" | "verification" | "missing-objects" | "unsaved-volume" | "unsaved-path" | "unsaved-by-dump" | "receiver" | "test" | "unknown";
   type Leader = {
     revision?: number | null;
     host: string;
@@ -644,6 +645,7 @@ declare namespace Api {
     host?: string | null;
     peers?: Array<string>;
     apps?: Array<string>;
+    replaces?: KindOfProblem | null;
     happened?: Timestamp | null;
   };
   type ProblemKind = "crashing" | "unhealthy" | "waiting" | "staging" | "unreachable" | "stalled" | "unknown" | "migration" | "secret";
