@@ -122,6 +122,8 @@ words! {
         DockerHang = "docker-hang",
         /// The disk of the host's voter.
         FullDisk = "full-disk",
+        /// The disks of the host's voter and of its agent.
+        FullDisks = "full-disks",
         FirewallReload = "firewall-reload",
         /// The operator reloads the rules for containers, with one that closes a port.
         ClosedPort = "closed-port",

@@ -20,6 +20,8 @@ const MIN_STABLE: Duration = Duration::from_secs(15);
 
 /// The subject of an obstacle, after its host, if the engine does not run. One that hangs is `engine`.
 pub const STOPPED_ENGINE: &str = "stopped-engine";
+/// The same for a disk that is full or read-only.
+pub const FULL_DISK: &str = "disk";
 
 pub const START_SERVICE: &str =
     "`mesoform status` names the cause, and `mesoform up` starts stopped services";
@@ -70,7 +72,7 @@ pub fn of_obstacle(tasks: &str, kind: &str, reason: &str) -> Problem {
         "network" => {
             "`systemctl restart docker` there writes them again; without Docker's `live-restore`, that restarts the host's containers"
         }
-        "disk" => "free some space there; the agent then continues automatically",
+        FULL_DISK => "free some space there; the agent then continues automatically",
         _ => "`mesoform status` names the cure",
     };
     let cause = format!("its agent cannot start {tasks}: {reason}");

@@ -36,7 +36,7 @@ fn patience(problem: &Problem) -> f64 {
         Kind::Obstacle => 6.0,
         // The other end of the path may report later.
         Kind::Tunnel | Kind::TunnelFilter | Kind::TunnelMtu => 8.0,
-        Kind::Overlay => 15.0,
+        Kind::Overlay | Kind::DiskSpace | Kind::DiskInodes => 15.0,
         // A report that was delayed looks like a slow clock.
         Kind::Clock => 30.0,
         // It follows most reboots, and the next deployment ends it.

@@ -71,7 +71,7 @@ impl Fault {
             },
             Leak => &["memory"],
             DockerHang => &["docker", "engine"],
-            FullDisk => &["disk", "space"],
+            FullDisk | FullDisks => &["disk", "space"],
             FirewallReload | ClosedPort => &["firewall", "rule"],
             BlockedDns => &["dns"],
             Delete => &["firewall", "rule", "route", "address", "link", "interface", "bridge"],

@@ -92,6 +92,7 @@ impl Step {
             KillInstance | Delete | FirewallReload | ClosedPort | BlockedDns => {
                 &[Place::Web, Place::Db]
             }
+            FaultKind::FullDisks => &[Place::Idle],
             _ => Place::ALL,
         };
         Self {

@@ -84,6 +84,7 @@ pub fn inject(site: &Site<'_>, fault: &Fault, meanwhile: impl FnOnce()) {
             host.empty_small_disk();
             host.move_voter_to_own_disk();
         }
+        FaultKind::FullDisks => with_full_disks(site, fault, meanwhile),
         FaultKind::FirewallReload => run("nft flush ruleset"),
         FaultKind::ClosedPort => {
             let rule = format!("-A DOCKER-USER -o mesoform0 -p tcp --dport {CLOSED_PORT} -j DROP");
@@ -152,6 +153,29 @@ fn while_dropping(host: &Host, rules: &[String], meanwhile: impl FnOnce()) {
     rules.iter().for_each(|rule| host.filter(&format!("-I {rule} -j DROP")));
     meanwhile();
     rules.iter().for_each(|rule| host.filter(&format!("-D {rule} -j DROP")));
+}
+
+/// The agent moves only while it has no tasks.
+fn with_full_disks(site: &Site<'_>, fault: &Fault, meanwhile: impl FnOnce()) {
+    let host = &site.hosts[fault.host - 1];
+    let move_agent = |commands: &str| {
+        site.mesoform(&["drain", &fault.host_name(), "--yes"]).expect_success();
+        let stop = "cd /var/lib/mesoform && systemctl stop mesoform-agent && cp -a agent copy";
+        let start = "cp -a copy/. agent && rm -r copy && systemctl start mesoform-agent";
+        host.run(&format!("{stop} && {commands} && {start}")).expect_success();
+        site.mesoform(&["undrain", &fault.host_name()]).expect_success();
+    };
+    move_agent(&format!("rm -r agent/* && mount -t tmpfs -o size={SMALL_DISK_MIB}m tmpfs agent"));
+    host.move_voter_to_small_disk(SMALL_DISK_MIB);
+    host.fill_small_disk();
+    host.run("cat /dev/zero >/var/lib/mesoform/agent/ballast");
+    meanwhile();
+    // The early warnings would follow by now.
+    sleep(MAINTENANCE_TIME);
+    host.run("rm /var/lib/mesoform/agent/ballast").expect_success();
+    host.empty_small_disk();
+    host.move_voter_to_own_disk();
+    move_agent("umount agent");
 }
 
 fn with_sick_app(site: &Site<'_>, meanwhile: impl FnOnce()) {

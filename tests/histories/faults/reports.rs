@@ -32,11 +32,14 @@ impl Reports {
 
     /// The webhook may know more, since it hears late of an end.
     pub fn agree_with(&self, webhook: &Webhook) -> bool {
-        // The alert about a host that has stalled stands for the restarts of its services.
+        // The alert about a cause stands for its effects.
         let has_heard_of = |kind: &str| {
-            webhook.has_heard_of(kind)
-                || kind == "restarted"
-                    && ["host", "memory"].iter().any(|cause| webhook.has_heard_of(cause))
+            let causes: &[&str] = match kind {
+                "restarted" => &["host", "memory"],
+                "disk-space" => &["obstacle"],
+                _ => &[],
+            };
+            webhook.has_heard_of(kind) || causes.iter().any(|cause| webhook.has_heard_of(cause))
         };
         let mut listed = self.alerts.problems.iter().chain(&self.alerts.warnings);
         kinds(&self.status.problems) == kinds(&self.alerts.problems)

@@ -69,7 +69,7 @@ impl HostCondition {
         let finding = |Obstacle { tasks, kind, reason }| {
             let tasks = if tasks == Tasks::All { "all" } else { "containers" };
             let kind = match kind {
-                Kind::Disk => "disk",
+                Kind::Disk => rules::FULL_DISK,
                 Kind::Engine if self.is_engine_stopped => rules::STOPPED_ENGINE,
                 Kind::Engine => "engine",
                 Kind::Network => "network",

@@ -7,7 +7,7 @@ use crate::model::{AppDefinition, AppId, GroupId, Timestamp};
 use crate::secrets::Secrets;
 use mesoform_alerts::{Boot, OutageWatch};
 use mesoform_api::monitoring::{Kind, Problem};
-use mesoform_problems::{Verdict, is_of_a_service, judge};
+use mesoform_problems::{Verdict, is_of_a_service, judge, rules};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long a past outage stays in the list.
@@ -79,6 +79,7 @@ impl Checker {
         quiet.extend(rebooting.into_iter().map(|host| (Kind::Host, host)));
         let restarts = findings.iter().filter(|finding| self.hosts.explains_restart(finding));
         quiet.extend(restarts.map(|restart| (restart.kind, restart.subject.clone())));
+        quiet.extend(warnings_of_full_disks(&findings));
         (judge(of_hosts.into_iter().chain(findings)), quiet)
     }
 
@@ -95,6 +96,18 @@ impl Checker {
         };
         self.notices = notices.into_iter().filter(is_recent).take(MAX_NOTICES).collect();
     }
+}
+
+/// The early warnings of the hosts whose agents have a full disk already.
+fn warnings_of_full_disks(findings: &[Problem]) -> impl Iterator<Item = (Kind, String)> {
+    let is_full = |finding: &&Problem| {
+        finding.kind == Kind::Obstacle && finding.subject.ends_with(rules::FULL_DISK)
+    };
+    let hosts = BTreeSet::from_iter(findings.iter().filter(is_full).map(|finding| &finding.host));
+    let is_late = move |finding: &&Problem| {
+        [Kind::DiskSpace, Kind::DiskInodes].contains(&finding.kind) && hosts.contains(&finding.host)
+    };
+    findings.iter().filter(is_late).map(|finding| (finding.kind, finding.subject.clone()))
 }
 
 /// Returns the hosts that have announced the end of their current boot.
