@@ -38,6 +38,8 @@ pub struct Paths {
 impl Paths {
     /// Takes the result of a finished round, and starts the next one.
     pub fn check(&mut self, peers: Vec<Subnet>, mtu: u32) {
+        // The probes to a peer that has fallen silent have failed for that reason.
+        self.faults.retain(|(peer, _), _| peers.contains(peer));
         if let Some(round) = &mut self.round {
             let Some(found) = round.now_or_never() else { return };
             let count =

@@ -87,7 +87,7 @@ fn pick<T: Copy>(choices: &[T], rng: &mut StdRng) -> T {
 impl Step {
     fn random(kind: FaultKind, daemon: Daemon, rng: &mut StdRng) -> Self {
         use FaultKind::{BlockedDns, ClosedPort, Delete, FirewallReload, KillInstance};
-        let places = match kind {
+        let places: &[Place] = match kind {
             // Other hosts may have no container.
             KillInstance | Delete | FirewallReload | ClosedPort | BlockedDns => {
                 &[Place::Web, Place::Db]
