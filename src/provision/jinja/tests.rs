@@ -18,6 +18,7 @@ fn spellings_that_minijinja_lacks_are_read() {
         (r"\users {{ 'C:\users\x' }}", json!(r"\users C:\users\x")),
         ("{{ 10000000000000000000000000000000000000000001 % 10 }}", json!(1)),
         ("{{ +1 + +true }}", json!(2)),
+        ("{{\u{a0}5 |\u{a0}int }}\u{a0}{{ 'a\u{a0}b' }}", json!("5\u{a0}a\u{a0}b")),
         ("{% for a in 1, 2, 3 if a > 1: %}{{ a }}{% endfor %}", json!("23")),
         ("{% if false: %}a{% else: %}{{ 1, 'é' }}{% endif %}", json!([1, "é"])),
         (r"{% set a = '\/\a\101' '\x41' %}{{ a }}", json!("\\/\u{7}AA")),

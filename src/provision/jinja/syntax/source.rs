@@ -41,9 +41,10 @@ impl Source {
         self.text.get(..start).zip(self.text.get(start + part.len()..))
     }
 
-    /// Lets the parser accept `'C:\users'`, long integers, `+1`, `{% if a: %}` and `{% for a in 1, 2 %}`.
+    /// Lets the parser accept `'C:\users'`, long integers, no-break spaces, `+1`, `{% if a: %}` and `{% for a in 1, 2 %}`.
     pub fn widened(&self, is_expression: bool, syntax: SyntaxConfig) -> Self {
-        let readable = with_masked_literals(&self.text);
+        // Both have two bytes, so all positions stay.
+        let readable = with_masked_literals(&self.text).replace('\u{a0}', "  ");
         let tokens: Vec<_> =
             tokenize(&readable, is_expression, syntax).map_while(Result::ok).collect();
         let mut masked = readable.clone();

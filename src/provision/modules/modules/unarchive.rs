@@ -198,7 +198,7 @@ impl<'a> Unpacker<'a> {
         if entry.path == Path::new(".") && self.options.strip == 0 && self.include.is_empty() {
             return self.apply_to_dest(&entry);
         }
-        if !self.is_wanted(&entry.path) {
+        if !self.is_wanted(&entry.path, entry.owners.is_none()) {
             return Ok(());
         }
         let Some(relative_path) = path_below(&entry.path, self.options.strip) else {
@@ -306,13 +306,14 @@ impl<'a> Unpacker<'a> {
         })
     }
 
-    fn is_wanted(&self, path: &Path) -> bool {
+    fn is_wanted(&self, path: &Path, is_zip: bool) -> bool {
         let names = names_of(path);
         let is_included = |glob: &Glob| names.iter().any(|name| glob.is_match(name));
-        // As in tar, an exclude pattern can also match the part of the path after any slash.
+        // In tar, an exclude pattern can also match the part of the path after any slash.
         let is_excluded = |glob: &Glob| {
             names.iter().any(|name| {
-                let ends = name.match_indices('/').map(|(at, _)| &name[at + 1..]);
+                let ends =
+                    name.match_indices('/').filter(|_| !is_zip).map(|(at, _)| &name[at + 1..]);
                 std::iter::once(&name[..]).chain(ends).any(|end| glob.is_match(end))
             })
         };

@@ -252,6 +252,23 @@ fn an_archive_with_two_frames_is_unpacked_whole_or_not_at_all() {
 }
 
 #[test]
+fn an_exclusion_from_a_zip_names_the_whole_path() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name: &str| folder.path().join(name);
+    for name in ["site/css", "out"] {
+        fs::create_dir_all(path(name)).unwrap();
+    }
+    for name in ["site/a", "site/css/a"] {
+        fs::write(path(name), "").unwrap();
+    }
+    run("archive", json!({ "path": path("site/*"), "dest": path("a.zip"), "format": "zip" }));
+    let unpack =
+        json!({ "src": path("a.zip"), "dest": path("out"), "remote_src": true, "exclude": ["a"] });
+    run("unarchive", unpack);
+    assert_eq!(["out/a", "out/css/a"].map(|name| path(name).exists()), [false, true]);
+}
+
+#[test]
 fn check_mode_warns_that_remove_deletes_excluded_files() {
     let (source, dest) = (folder(), folder());
     let arguments = json!({ "path": source.path(), "dest": dest.path().join("a.tgz"), "exclusion_patterns": "*.db", "remove": true });

@@ -326,7 +326,7 @@ impl Builder<'_, '_> {
             }
         });
         let control = control.unwrap_or_default();
-        if let Some(items) = node.get("loop") {
+        if let Some(items) = node.get("loop").filter(|items| !items.value().is_null()) {
             return Some(Loop { lookup: None, items: items.value(), control });
         }
         let entry = entries.iter().find(|entry| entry.key.starts_with("with_"))?;

@@ -45,6 +45,13 @@ fn loops_have_the_items_that_they_have_in_ansible() {
 }
 
 #[test]
+fn a_loop_without_a_value_runs_once() {
+    let play =
+        "- hosts: a\n  gather_facts: no\n  tasks:\n  - {name: see, debug: {msg: once}, loop: ~}\n";
+    assert_eq!(Site::new(&[("site.yml", play)]).run("a\n").normalized().text(), "see: a=once\n");
+}
+
+#[test]
 fn actions_and_environments_have_several_forms() {
     let play = r#"- hosts: a
   user: ann
