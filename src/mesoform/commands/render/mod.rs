@@ -90,6 +90,11 @@ pub async fn run(mut args: RenderArgs) -> anyhow::Result<Exit> {
         output.write(new_hosts.map_or(&name, |new_hosts| new_hosts.name()), document.rendered)
     })?;
     output.finish()?;
+    if args.dir.is_none() && hosts.len() > 1 && matches!(format, Format::Document(..)) {
+        let message = "this output has the documents of several hosts, so it is no user data; \
+            `--host NAME` prints one, and `-o FOLDER` writes a file for each";
+        observer.on_event(RunEvent::Notice { message: message.to_owned() });
+    }
     report_missing(format, missing, &*observer);
     omitted
         .warnings()
