@@ -215,6 +215,13 @@ impl Rig {
         host
     }
 
+    /// Same as [`Self::container_host`], with cloud-init.
+    pub fn cloud_container_host(&self, name: &str) -> Host {
+        let host = self.cloud_host(name).with_containers(DOCKER_STORAGE);
+        host.install_from(PACKAGES_PORT);
+        host
+    }
+
     pub(crate) fn host_on(&self, base: &Path, name: &str) -> Host {
         let number = self.host_count.fetch_add(1, Ordering::Relaxed) + 1;
         let (key, known_hosts) = (self.key(), self.known_hosts());

@@ -12,8 +12,6 @@ pub struct CloudConfig {
     pub users: Vec<UserEntry>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub write_files: Vec<WriteFile>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub packages: Vec<String>,
     /// Commands as argument lists, run without a shell. They run last, and only at the first boot.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub runcmd: Vec<Vec<String>>,

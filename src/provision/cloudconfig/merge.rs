@@ -49,7 +49,7 @@ mod tests {
         assert_eq!(document, expected);
     }
 
-    /// `packages: jq` must not remove the container engine from the packages.
+    /// `packages: jq` must not remove the packages of the operator's template.
     #[test]
     fn single_value_is_appended_to_a_list() {
         let mut document = json!({"packages": ["docker.io"], "runcmd": [["a"]]});

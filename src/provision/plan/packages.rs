@@ -69,6 +69,12 @@ impl PackageManager {
         arguments
     }
 
+    /// The same, but the command fails if it would remove another package. Only apt does that without being asked.
+    pub fn add_arguments(self, packages: &[String]) -> Vec<String> {
+        let option = (self == Self::Apt).then(|| "--no-remove".to_owned());
+        option.into_iter().chain(self.install_arguments(packages)).collect()
+    }
+
     fn arguments(self, last: &[&str]) -> Vec<String> {
         let first: &[&str] = match self {
             Self::Apt => &[

@@ -151,6 +151,12 @@ impl BootConfig {
         self.files.push(file(content));
     }
 
+    /// Our settings for a Docker that the host installs, and for one of its image.
+    pub(crate) fn docker_settings(&self) -> Option<(&File, &File)> {
+        let for_existing = self.preinstalled_docker_settings.as_ref()?;
+        Some((self.files.iter().find(|file| file.path == for_existing.path)?, for_existing))
+    }
+
     /// Gives Docker only the registries, as `up` does with an existing engine. Fedora CoreOS may start it with
     /// `--live-restore`, and Docker refuses a setting that is both a flag and in its file.
     pub(crate) fn with_preinstalled_engine(&self) -> Cow<'_, Self> {

@@ -13,9 +13,10 @@ pub struct Engine {
     /// Names for the host's package manager.
     pub packages: Vec<String>,
     pub unit: &'static str,
-    /// Unit that installs the packages at the first boot, for a [`crate::FileTree`]. It removes itself
-    /// afterwards.
+    /// Unit that installs the packages at the first boot, unless the image has an engine. It removes itself afterwards.
     pub install: File,
+    /// The programs by which an engine of the image is found.
+    unless: Vec<PathBuf>,
 }
 
 /// Variables for the template of the unit that installs the packages.
@@ -56,7 +57,7 @@ impl Engine {
             packages: &packages,
             program: manager.program(),
             update: manager.update_arguments(),
-            install: manager.install_arguments(&packages),
+            install: manager.add_arguments(&packages),
             environment: format!("{name}={value}"),
             unless,
             engine: unit,
@@ -67,13 +68,29 @@ impl Engine {
         let content = context.templates.render(&template, &variables)?;
         let install =
             File { path: variables.unit_file, ownership: Ownership::root(0o644), content };
-        Ok(Self { packages, unit, install })
+        Ok(Self { packages, unit, install, unless: unless.to_vec() })
     }
 
-    /// Commands that start and enable the engine.
-    pub(crate) fn commands(&self) -> [Vec<String>; 2] {
+    /// Writes Docker's settings, unless the image has some. An engine of the image gets `for_existing`.
+    pub(crate) fn settings_command(&self, for_new: &File, for_existing: &File) -> Vec<String> {
+        let tests = self.unless.iter().map(|program| format!("test -e {}", program.display()));
+        let script = format!(
+            r#"if {}; then text=$3; else text=$2; fi; test -e "$1" || {{ mkdir -p "${{1%/*}}" && printf %s "$text" >"$1" && systemctl try-reload-or-restart {}; }}"#,
+            Vec::from_iter(tests).join(" || "),
+            self.unit,
+        );
+        let path = for_new.path.display().to_string();
+        ["sh", "-c", &script, "-", &path, &for_new.content, &for_existing.content]
+            .map(str::to_owned)
+            .into()
+    }
+
+    /// Commands that install, enable and start the engine. They wait for the installation, since the operator's own
+    /// commands may need the engine.
+    pub(crate) fn commands(&self) -> [Vec<String>; 3] {
         let args = |args: &[&str]| args.iter().map(|word| (*word).to_owned()).collect();
         [
+            args(&["systemctl", "enable", "--now", paths::PACKAGES_UNIT]),
             args(&["systemctl", "enable", self.unit]),
             args(&["systemctl", "start", "--no-block", self.unit]),
         ]

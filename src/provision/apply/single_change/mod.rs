@@ -64,7 +64,9 @@ pub fn make_change(
             }
         }
         Step::Versions { dir, .. } => files::remove_version(host, dir, Path::new(&change.subject)),
-        Step::Packages { names, .. } => packages::install(host, names, &change.subject, on_event),
+        Step::Packages { names, unless } => {
+            packages::install(host, names, unless, &change.subject, on_event)
+        }
         Step::EngineSettings { registries } => engine::write_settings(host, registries, change),
         Step::Engine { .. } => engine::start_or_reload(host, change, on_event),
     }

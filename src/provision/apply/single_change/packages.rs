@@ -4,7 +4,8 @@ use crate::commands::{CommandLine, CommandResult, CommandRunner};
 use crate::observe::packages::find_manager;
 use crate::package_runner::{PackageError, PackageRunner, PackageStep};
 use crate::{ApplyError, Host, Result};
-use mesoform_plan::{Event, Failure, PackageManager, PackageNames};
+use mesoform_plan::{Event, Failure, PackageManager, PackageNames, PackageState};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 /// Time limit for all commands together; networks and disks may be slow.
@@ -14,10 +15,12 @@ const REPORT_INTERVAL: Duration = Duration::from_millis(500);
 /// Output lines that a failure shows.
 const MAX_SHOWN_LINES: usize = 12;
 
-/// Installs the packages of `names` that are in `wanted`, a space-separated list.
+/// Installs the packages of `names` that are in `wanted`, a space-separated list. If another program creates one of the
+/// files `unless` meanwhile, such as at the first boot, the host keeps what that has installed.
 pub fn install(
     host: &mut Host,
     names: &PackageNames,
+    unless: &[PathBuf],
     wanted: &str,
     on_event: &mut dyn FnMut(Event),
 ) -> Result<()> {
@@ -34,9 +37,24 @@ pub fn install(
     let packages: Vec<String> = names.of(manager).into_iter().filter(is_wanted).collect();
     let deadline = Instant::now() + INSTALL_TIMEOUT;
     let (commands, lock_timeout) = (host.commands.as_ref(), host.package_lock_timeout);
+    let has_alternative = || unless.iter().any(|path| matches!(host.tree.entry(path), Ok(Some(_))));
+    let had_alternative = has_alternative();
     let mut installer =
         Installer { commands, manager, on_event, deadline, lock_timeout, last_report: None };
-    let result = installer.install(&packages);
+    let mut result = installer.install(&packages);
+    // A failed installation of our own may also leave such a file.
+    let is_ours = || {
+        let query = manager.query_command(packages.first()?);
+        let (program, arguments) = query.split_first()?;
+        let done = commands.run(&CommandLine::new(program, &[]).with_args(arguments)).ok()?;
+        Some(done.code == Some(0) && manager.parse_state(&done.stdout) != PackageState::Absent)
+    };
+    if result.is_err() && !had_alternative && has_alternative() && is_ours() == Some(false) {
+        let text =
+            format!("{wanted}: not installed, since another program has installed an engine");
+        on_event(Event::Note { text });
+        result = Ok(());
+    }
     // The packages may contain unit files.
     host.needs_reload = true;
     result
@@ -56,7 +74,7 @@ impl Installer<'_> {
         // Continue if the update fails, since the installation may succeed with old package lists.
         // If the installation fails, too, its error includes the errors of the update.
         let update_result = self.call(&self.manager.update_arguments())?;
-        let install_result = self.call(&self.manager.install_arguments(packages))?;
+        let install_result = self.call(&self.manager.add_arguments(packages))?;
         if install_result.code == Some(0) {
             if update_result.code != Some(0) {
                 let cause = last_error(&update_result.stdout).unwrap_or("the cause is unknown");

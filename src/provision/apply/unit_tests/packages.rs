@@ -120,7 +120,7 @@ fn engine_settings_are_written_before_installation() {
     assert_eq!(outcome, Outcome::Done { changed: 4 });
     let wanted = [
         format!("apt-get {OPTIONS} update"),
-        format!("apt-get {OPTIONS} install docker.io iptables"),
+        format!("apt-get --no-remove {OPTIONS} install docker.io iptables"),
         "with settings".to_owned(),
     ];
     assert_eq!(calls(&test_host), wanted);

@@ -23,20 +23,21 @@ pub(super) fn write(
     compressed: &CompressedFiles,
 ) -> Result<String, RenderError> {
     let mut document = skeleton(boot, context)?;
-    // The container engine has its own commands, so that the other units are enabled even if the
-    // installation of the engine failed.
-    let engine = boot.engine.iter().flat_map(|engine| engine.commands());
-    let config = CloudConfig {
-        users: users(&boot.users),
-        write_files: boot
-            .files
-            .iter()
-            .enumerate()
-            .map(|(number, file)| write_file(file, compressed.get(&number)))
-            .collect(),
-        packages: boot.engine.iter().flat_map(|engine| engine.packages.clone()).collect(),
-        runcmd: engine.chain(commands(boot)).collect(),
-    };
+    // The host decides whether it needs an engine, so neither `packages` nor `write_files` has a part of that.
+    let settings = boot.docker_settings();
+    let is_settings = |file: &File| settings.is_some_and(|(for_new, _)| for_new.path == file.path);
+    let files = boot.files.iter().enumerate().filter(|(_, file)| !is_settings(file));
+    let mut write_files =
+        Vec::from_iter(files.map(|(number, file)| write_file(file, compressed.get(&number))));
+    let mut runcmd = Vec::new();
+    if let Some(engine) = &boot.engine {
+        write_files.push(write_file(&engine.install, None));
+        runcmd.extend(settings.map(|(new, existing)| engine.settings_command(new, existing)));
+        // It has its own commands, so that the other units are enabled even if its installation fails.
+        runcmd.extend(engine.commands());
+    }
+    runcmd.extend(commands(boot));
+    let config = CloudConfig { users: users(&boot.users), write_files, runcmd };
     merge(&mut document, serde_json::to_value(config)?);
     if let Some(extra) = context.extra_cloud_config {
         merge(&mut document, extra.clone());

@@ -18,22 +18,55 @@ fn find<'v>(list: &'v Value, key: &str, value: &str) -> Option<&'v Value> {
 #[test]
 fn cloud_config_installs_engine_with_settings() {
     let debian = document(Dialect::CloudConfig, "a1");
-    assert_eq!(debian["packages"], json!(["docker.io", "iptables"]));
-    let settings = find(&debian["write_files"], "path", "/etc/docker/daemon.json").unwrap();
-    // Files of root are written before packages are installed.
-    assert_eq!(settings.get("defer"), None);
-    let settings: Value = serde_json::from_str(settings["content"].as_str().unwrap()).unwrap();
-    assert_eq!(settings, json!({"insecure-registries": ["10.0.0.100:5000"], "live-restore": true}));
-    assert_eq!(debian["runcmd"][0], json!(["systemctl", "enable", "docker.service"]));
+    let unit = "/etc/systemd/system/mesoform-packages.service";
+    let unit_of =
+        |document: &Value| find(&document["write_files"], "path", unit).map(Value::to_string);
+    assert!(unit_of(&debian).unwrap().contains("install docker.io iptables"));
+    assert_eq!(debian.get("packages"), None, "cloud-init would replace an engine of the image");
+    assert!(find(&debian["write_files"], "path", "/etc/docker/daemon.json").is_none());
+    assert_eq!(
+        debian["runcmd"][1],
+        json!(["systemctl", "enable", "--now", "mesoform-packages.service"])
+    );
 
     let fedora = document(Dialect::CloudConfig, "a2");
-    assert_eq!(fedora["packages"], json!(["podman-docker"]));
-    assert_eq!(fedora["runcmd"][0], json!(["systemctl", "enable", "podman.socket"]));
-    assert!(find(&fedora["write_files"], "path", "/etc/docker/daemon.json").is_none());
+    assert!(unit_of(&fedora).unwrap().contains("install podman-docker"));
+    assert_eq!(fedora["runcmd"][1], json!(["systemctl", "enable", "podman.socket"]));
+    assert_eq!(unit_of(&document(Dialect::CloudConfig, "m1")), None, "it has no agent");
+}
+
+#[test]
+fn cloud_config_keeps_the_settings_of_the_image() {
+    let command: Vec<String> =
+        serde_json::from_value(document(Dialect::CloudConfig, "a1")["runcmd"][0].clone()).unwrap();
+    let settings_after = |has_engine: bool, old: Option<&str>| {
+        let root = tempfile::tempdir().unwrap();
+        let (program, file) = (root.path().join("dockerd"), root.path().join("docker/daemon.json"));
+        if has_engine {
+            fs::write(&program, "").unwrap();
+        }
+        if let Some(old) = old {
+            fs::create_dir(root.path().join("docker")).unwrap();
+            fs::write(&file, old).unwrap();
+        }
+        // Only the script's own engine and settings count, and no service of this machine is touched.
+        let script =
+            command[2].replace("test -e /", "test -e /missing/").replace("systemctl", "true");
+        let script = script.replace("/missing/usr/sbin/dockerd", program.to_str().unwrap());
+        let status =
+            Command::new("sh").args(["-c", &script, "-"]).arg(&file).args(&command[5..]).status();
+        assert!(status.unwrap().success());
+        fs::read_to_string(file).unwrap().parse::<Value>().unwrap()
+    };
+    let registries = json!(["10.0.0.100:5000"]);
     assert_eq!(
-        document(Dialect::CloudConfig, "m1").get("packages"),
-        None,
-        "a host without an agent needs no engine"
+        settings_after(false, None),
+        json!({ "insecure-registries": registries, "live-restore": true })
+    );
+    assert_eq!(settings_after(true, None), json!({ "insecure-registries": registries }));
+    assert_eq!(
+        settings_after(true, Some(r#"{"data-root": "/srv"}"#)),
+        json!({ "data-root": "/srv" })
     );
 }
 
