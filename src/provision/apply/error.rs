@@ -14,6 +14,11 @@ pub enum ApplyError {
         path: PathBuf,
         source: io::Error,
     },
+    /// A link in the path of a playbook belongs neither to root nor to the owner of its target.
+    ForeignLink {
+        path: PathBuf,
+        link: PathBuf,
+    },
     /// A parent folder is a symlink that a user other than root may have created.
     UntrustedLink {
         path: PathBuf,

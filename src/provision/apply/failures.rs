@@ -15,6 +15,14 @@ impl ApplyError {
 fn failure(error: &ApplyError) -> Failure {
     match error {
         ApplyError::Io { action, path, source } => io_failure(action, path, source),
+        ApplyError::ForeignLink { path, link } => Failure::new(
+            path.display().to_string(),
+            format!(
+                "the link {} belongs neither to root nor to the owner of its target",
+                link.display()
+            ),
+            "if it is right, give it one of these owners with `chown -h`, or run the task as its owner",
+        ),
         ApplyError::UntrustedLink { path, link } => Failure::new(
             path.display().to_string(),
             format!("{} is a link that users other than root could have created", link.display()),

@@ -30,7 +30,7 @@ impl UnflushedFiles {
             let taken = std::mem::take(&mut *paths);
             // Release the lock, so that other module calls can add files during the flush.
             drop(paths);
-            let flushed = RootFs::of_this_machine().and_then(|tree| tree.flush(&taken));
+            let flushed = RootFs::for_playbooks().and_then(|tree| tree.flush(&taken));
             *error = flushed.err().map(|error| error.to_string());
         }
         match &*error {

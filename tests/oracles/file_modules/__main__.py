@@ -19,6 +19,7 @@ import tempfile
 import types
 
 import allowed
+import links
 import edited_files, system_files, whole_files  # noqa: E401, F401: they fill GENERATORS
 from case import GENERATORS, TOP
 from kept_seeds import KEPT_SEEDS
@@ -62,7 +63,8 @@ def play(module, args, check):
 def generate(module, seed):
     random.seed(f"{module} {seed}")
     os.mkdir(TOP)
-    return GENERATORS[module]()
+    args = GENERATORS[module]()
+    return args, links.add(args, random.Random(f"links {module} {seed}"))
 
 
 def run_case(module, seed):
@@ -72,12 +74,12 @@ def run_case(module, seed):
 
     def steps(run, program, changes):
         for check in True, False, False:
-            result = run(lambda: program(module, args, check))
+            result = run(lambda: program(module, linked_args, check))
             flags = {name: bool(result.get(name)) for name in ("changed", "failed", "crashed")}
             yield types.SimpleNamespace(**flags, msg=str(result.get("msg")), files=list_files(changes, initial))
 
     with sandbox(ours, NEEDED) as run:
-        args = run(lambda: generate(module, seed))
+        args, linked_args = run(lambda: generate(module, seed))
         initial = list_files(ours)
         subprocess.run(["cp", "-a", ours, theirs], check=True)
         our_steps = list(steps(run, play, ours))
@@ -92,6 +94,9 @@ def judge(module, args, before, our_steps, their_steps):
     for number in 1, 2:
         ours, theirs = our_steps[number], their_steps[number]
         run = allowed.Run(module, args, before, ours, theirs)
+        if ours.failed and links.REFUSAL in ours.msg:
+            is_right = links.is_foreign(ours.msg, ours.files) or theirs.failed
+            return ("foreign", None) if is_right else ("differ", f"run {number}: {ours.msg}")
         if ours.failed and theirs.failed and all(ours.files.get(path) == before.get(path) for path in run.paths):
             return "fail" if number == 1 else "equal", None
         if ours.failed and ours.files == before and number == 1:
@@ -138,7 +143,7 @@ def main():
         # A module that never succeeds would look like its original.
         counts["differ"] += counts.total() > 3 and not counts["equal"]
         total += counts
-    print(f"{total.total()} cases: {total['equal']} equal, {total['fail']} fail in both, {total['refused']} refused, {total['allowed']} allowed, {total['differ']} differ")
+    print(f"{total.total()} cases: {total['equal']} equal, {total['fail']} fail in both, {total['refused']} refused, {total['foreign']} with a foreign link, {total['allowed']} allowed, {total['differ']} differ")
     sys.exit(total["differ"] > 0)
 
 

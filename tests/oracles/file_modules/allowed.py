@@ -79,7 +79,7 @@ FAILURES = {
 
 def is_stated(run):
     if run.module in ("copy", "unarchive") and run.ours.failed:
-        return re.search("something else exists at this path|is a link that users other than root", run.ours.msg)
+        return re.search("something else exists at this path", run.ours.msg)
     if run.ours.failed != run.theirs.failed:
         if run.module == "unarchive":
             return "include" in run.args or run.args["src"].endswith(".zip") and "failed to unpack" in run.theirs.msg
@@ -118,7 +118,7 @@ def is_stated_for(run, path):
         case "copy" if run.args.get("remote_src"):
             if not is_folder(run.before.get(run.args["src"].rstrip("/"))) and has_content and old:
                 return True
-            return has_links(run, path) or has_content and has_shared_group(run, [path, *parents])
+            return has_content and has_shared_group(run, [path, *parents])
         case "file":
             return run.args.get("state") == "hard" and is_link(run.before.get(run.args["path"]))
         case "copy" | "user":
@@ -135,19 +135,9 @@ def is_stated_for(run, path):
             is_zip = run.args["src"].endswith(".zip")
             if is_zip and ("exclude" in run.args and ours == old or has_content and old and ours.mode == theirs.mode):
                 return True
-            return has_links(run, path, folders_only=True) or has_content and has_shared_group(run, [path, *parents])
+            return has_content and has_shared_group(run, [path, *parents])
         case "uri":
             return "304" in run.theirs.msg or "404" in run.theirs.msg
-    return False
-
-
-def has_links(run, path, folders_only=False):
-    """Whether the path, or a folder above it, is a link or the target of one."""
-    for files in run.before, run.ours.files:
-        for name, file in files.items():
-            if is_link(file) and not (folders_only and b"." in file.content):
-                if any(f"{path}/".startswith(f"{it}/") for it in (name, f"{name.rpartition('/')[0]}/{file.content.decode()}")):
-                    return True
     return False
 
 

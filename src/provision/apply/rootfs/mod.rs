@@ -1,10 +1,11 @@
-//! File access below a root folder. Never follows symlinks that other users could have created.
+//! File access below a root folder. Never follows a symlink with which a user could lead root to the files of another one.
 //!
 //! Each path is opened one component at a time from the root, so that a folder cannot be swapped
 //! between its check and its use.
 
 mod entry;
 mod remove;
+mod users_links;
 mod walk;
 mod write;
 
@@ -35,6 +36,8 @@ pub struct RootFs {
     /// Whether this is the file system of this machine. Under any other root folder, symlinks are
     /// never followed, since they could lead out of that folder.
     is_system_root: bool,
+    /// Follow the links of users to their own files, as playbooks need it.
+    follows_users_links: bool,
     /// The hash of this process's executable, taken from a plan by [`Self::cache_sha256_if_current_exe`].
     own_sha256: OnceLock<String>,
     #[cfg(test)]
@@ -45,6 +48,11 @@ impl RootFs {
     /// The file system of this machine.
     pub fn of_this_machine() -> Result<Self> {
         Self::open(Path::new("/"), true)
+    }
+
+    /// The same for the files of playbooks. Root then follows a link if it belongs to root or to the owner of its target.
+    pub fn for_playbooks() -> Result<Self> {
+        Ok(Self { follows_users_links: true, ..Self::of_this_machine()? })
     }
 
     /// Uses the folder `root` as `/`.
@@ -58,6 +66,7 @@ impl RootFs {
         Ok(Self {
             root: fd,
             is_system_root,
+            follows_users_links: false,
             own_sha256: OnceLock::new(),
             #[cfg(test)]
             fault: None,

@@ -16,7 +16,8 @@ pub struct OpenParent {
     pub path: PathBuf,
 }
 
-const FOLDER_FLAGS: OFlag = OPEN_AS_REFERENCE.union(OFlag::O_DIRECTORY).union(OFlag::O_CLOEXEC);
+pub(super) const FOLDER_FLAGS: OFlag =
+    OPEN_AS_REFERENCE.union(OFlag::O_DIRECTORY).union(OFlag::O_CLOEXEC);
 
 impl RootFs {
     /// Opens the parent folder of `path`. `None` if it does not exist.
@@ -54,6 +55,9 @@ impl RootFs {
         let found = fstatat(parent, name, AtFlags::AT_SYMLINK_NOFOLLOW).map_err(fail)?;
         if !is_link(&found) {
             return Err(fail(Errno::ENOTDIR));
+        }
+        if self.follows_users_links {
+            return self.open_link(parent, name, folder_path, path);
         }
         let parent_stat = fstat(parent).map_err(fail)?;
         if !self.is_system_root || !is_trusted_link(&found, &parent_stat) {

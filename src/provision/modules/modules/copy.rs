@@ -228,6 +228,13 @@ fn copy_remote_entry(
     // The symlink may be dangling, or another process may have removed the file.
     let Some(file) = file else { return Ok(WriteResult::default()) };
     if let FileKind::Link(target) = &file.kind {
+        // As in Ansible, a file stays if it has the content of the link's target.
+        if system.lstat(path)?.is_some_and(|old| old.kind == FileKind::File)
+            && same_content(path, source, system)?
+        {
+            let changed = system.set_attributes(path, new_folder_attributes)?;
+            return Ok(WriteResult { changed, ..WriteResult::default() });
+        }
         return copy_link(path, target, new_folder_attributes, system);
     }
     let source = host_file(source, &file, system)?;
@@ -235,6 +242,15 @@ fn copy_remote_entry(
         return Ok(WriteResult::default());
     }
     copy_entry(path, &source, new_folder_attributes, arguments, system)
+}
+
+/// Whether both paths lead to small files with the same bytes.
+fn same_content(one: &Path, other: &Path, system: &System) -> Result<bool> {
+    let is_small = |path| {
+        let file = system.stat(path).ok().flatten();
+        file.is_some_and(|file| file.kind == FileKind::File && file.size <= MAX_INLINE)
+    };
+    Ok(is_small(one) && is_small(other) && system.read(one)? == system.read(other)?)
 }
 
 /// Creates a symlink at `path`, with the owner and group of `new_folder_attributes`.

@@ -7,6 +7,7 @@ use crate::system::{
 use crate::{Argument, Arguments, Module, ModuleError, Outcome};
 use nix::sys::time::TimeSpec;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -81,7 +82,7 @@ fn apply(path_text: &str, arguments: &Arguments, system: &mut System) -> Result<
     }
     let resolved_path =
         if arguments.flag("follow") { system.real_path(&path)? } else { path.clone() };
-    let mut outside_link = None;
+    let mut foreign_link = None;
     let changed = match state.as_str() {
         "directory" => {
             create_folder(path_text, &resolved_path, &attributes, arguments, system)?
@@ -89,7 +90,8 @@ fn apply(path_text: &str, arguments: &Arguments, system: &mut System) -> Result<
                     && set_attributes_below(
                         &resolved_path,
                         &attributes,
-                        &mut outside_link,
+                        arguments.flag("follow"),
+                        &mut foreign_link,
                         system,
                     )?)
         }
@@ -120,11 +122,9 @@ fn apply(path_text: &str, arguments: &Arguments, system: &mut System) -> Result<
     let diff = system.diff.then(|| state_diff(&path, before.as_ref(), after.as_ref()));
     let state = if state == "touch" { "file" } else { &state };
     let mut outcome = Outcome::new(changed).with(key, path_text).with("state", state);
-    if let Some(link) = outside_link.filter(|_| arguments.flag("follow") && !attributes.is_empty())
-    {
+    if let Some(link) = foreign_link.filter(|_| !attributes.is_empty()) {
         outcome = outcome.with_warning(format!(
-            "recurse does not change the targets of links that lead out of the folder, such as {}; \
-             give them a task of their own, or set follow: false",
+            "recurse does not follow the link {}, which belongs neither to root nor to the owner of its target",
             link.display()
         ));
     }
@@ -175,28 +175,40 @@ fn create_folder(
     Ok(changed)
 }
 
-/// Sets the attributes of a folder's contents recursively. Does not follow symlinks, and sets `outside_link` to one
-/// whose target is therefore left out.
+/// Sets the attributes of a folder's contents recursively. With `follow`, this includes the targets of links, except those
+/// that root may not follow; `foreign_link` is set to one of these.
 fn set_attributes_below(
     top: &Path,
     attributes: &Attributes,
-    outside_link: &mut Option<PathBuf>,
+    follow: bool,
+    foreign_link: &mut Option<PathBuf>,
     system: &mut System,
 ) -> Result<bool> {
-    let mut changed = false;
-    let mut pending = vec![top.to_owned()];
+    // The links are judged before any owner changes.
+    let (mut all, mut pending, mut seen) = (Vec::new(), vec![top.to_owned()], BTreeSet::new());
     while let Some(folder) = pending.pop() {
-        let paths = system.paths(&folder);
-        for path in unless_removed(paths, &folder, system)? {
-            let has_changed = system.set_attributes(&path, attributes);
-            changed |= unless_removed(has_changed, &path, system)?;
-            let leads_out = || path.canonicalize().is_ok_and(|target| !target.starts_with(top));
-            match system.lstat(&path)?.map(|file| file.kind) {
-                Some(FileKind::Folder) => pending.push(path),
-                Some(FileKind::Link(_)) if leads_out() => *outside_link = Some(path),
-                _ => {}
-            }
+        if !seen.insert(folder.canonicalize().unwrap_or_else(|_| folder.clone())) {
+            continue;
         }
+        for path in unless_removed(system.paths(&folder), &folder, system)? {
+            let mut target = path.clone();
+            if follow && system.stat(&path).is_ok_and(|file| file.is_some()) {
+                match system.real_path(&path) {
+                    Ok(real) => target = real,
+                    Err(_) if path.canonicalize().is_ok_and(|real| real.starts_with(top)) => {}
+                    Err(_) => *foreign_link = Some(path.clone()),
+                }
+            }
+            if system.lstat(&target)?.is_some_and(|file| file.kind == FileKind::Folder) {
+                pending.push(target.clone());
+            }
+            all.extend((target != path).then_some(target));
+            all.push(path);
+        }
+    }
+    let mut changed = false;
+    for path in all {
+        changed |= unless_removed(system.set_attributes(&path, attributes), &path, system)?;
     }
     Ok(changed)
 }

@@ -37,8 +37,11 @@ impl Module for Stat {
         let Some(path) = arguments.path("path") else {
             return Ok(Outcome::new(false).with("stat", json!({ "exists": false })));
         };
-        let resolved_path =
-            if arguments.flag("follow") { system.real_path(&path)? } else { path.clone() };
+        let resolved_path = if arguments.flag("follow") {
+            system.real_path_for_reading(&path)?
+        } else {
+            path.clone()
+        };
         let Some(file) = system.lstat(&resolved_path)? else {
             return Ok(Outcome::new(false).with("stat", json!({ "exists": false })));
         };
@@ -52,7 +55,9 @@ impl Module for Stat {
         }
         if let FileKind::Link(target) = &file.kind {
             // As in Ansible, `lnk_source` of a symlink loop is the symlink itself.
-            let source = system.real_path(&resolved_path).unwrap_or_else(|_| resolved_path.clone());
+            let source = system
+                .real_path_for_reading(&resolved_path)
+                .unwrap_or_else(|_| resolved_path.clone());
             stat.insert("lnk_target".into(), text_of_path(target).into());
             stat.insert("lnk_source".into(), text_of_path(source).into());
         }

@@ -110,7 +110,7 @@ fn open_archive(
             None => Box::new(Cursor::new(attached.content.ok_or_else(missing)?)),
         }));
     }
-    let path = system.real_path(&expand_path(source, &system.home))?;
+    let path = system.real_path_for_reading(&expand_path(source, &system.home))?;
     match system.lstat(&path)? {
         None => Err(missing()),
         Some(file) if file.kind != FileKind::File => {

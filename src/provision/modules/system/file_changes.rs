@@ -145,7 +145,16 @@ impl System {
             let message = format!("Destination directory {} does not exist", folder.display());
             return Err(ModuleError::new(message));
         }
+        self.refuse_foreign_links(path)?;
         Ok(folder)
+    }
+
+    /// For the changes that do not go through the tree, such as temporary files and check mode.
+    fn refuse_foreign_links(&self, path: &Path) -> Result<()> {
+        if path.ancestors().skip(1).all(|folder| self.predicted.lstat(folder).is_none()) {
+            self.tree.entry(path)?;
+        }
+        Ok(())
     }
 
     /// Sets the attributes of a path. Returns whether they have changed.
@@ -191,6 +200,7 @@ impl System {
         }
         let fail = ModuleError::io("cannot change the attributes of", path);
         if is_link {
+            self.refuse_foreign_links(path)?;
             std::os::unix::fs::lchown(path, uid, gid).map_err(fail)?;
             return Ok(true);
         }
@@ -267,7 +277,7 @@ impl System {
             }
             return Ok(());
         }
-        let folder = path.parent().unwrap_or(Path::new("/"));
+        let folder = self.existing_parent(path)?;
         let temp_file =
             tempfile::Builder::new().make_in(folder, |temp_file| fs::hard_link(target, temp_file));
         temp_file

@@ -3,6 +3,7 @@
 use super::{System, accounts};
 use crate::ModuleError;
 use crate::error::Result;
+use mesoform_apply::{ApplyError, RootFs};
 use mesoform_value::text::from_bytes;
 use nix::errno::Errno;
 use serde::{Deserialize, Serialize};
@@ -41,6 +42,13 @@ pub struct FileState {
     pub is_predicted: bool,
 }
 
+/// The path of a symlink, and the id of its owner.
+type OwnedLink = (PathBuf, u32);
+
+fn too_many_links(path: &Path) -> ModuleError {
+    ModuleError::new(format!("too many levels of symbolic links: {}", path.display()))
+}
+
 impl System {
     /// The file at a path. Does not follow symlinks.
     ///
@@ -73,19 +81,40 @@ impl System {
     /// Resolves symlinks in the last component of a path, but not in its parent folders.
     ///
     /// # Errors
-    /// The symlinks form a loop.
+    /// The symlinks form a loop, or one belongs neither to root nor to the owner of the target.
     pub fn real_path(&self, path: &Path) -> Result<PathBuf> {
-        self.target(path)?.ok_or_else(|| {
-            ModuleError::new(format!("too many levels of symbolic links: {}", path.display()))
-        })
+        let (target, links) = self.follow(path)?.ok_or_else(|| too_many_links(path))?;
+        // A missing target would be created in its folder.
+        let existing = target.ancestors().find_map(|it| self.stat(it).ok().flatten());
+        let is_foreign = |(_, owner): &(PathBuf, u32)| {
+            existing.as_ref().is_some_and(|it| !RootFs::may_follow(*owner, it.uid))
+        };
+        match links.into_iter().find(is_foreign) {
+            Some((link, _)) => Err(ApplyError::ForeignLink { path: path.to_owned(), link }.into()),
+            None => Ok(target),
+        }
     }
 
-    /// As [`Self::real_path`]. `None` if the symlinks form a loop.
+    /// As [`Self::real_path`], for a file that is only read: it follows the links of all users.
+    ///
+    /// # Errors
+    /// The symlinks form a loop.
+    pub fn real_path_for_reading(&self, path: &Path) -> Result<PathBuf> {
+        self.target(path)?.ok_or_else(|| too_many_links(path))
+    }
+
+    /// `None` if the symlinks form a loop.
     fn target(&self, path: &Path) -> Result<Option<PathBuf>> {
-        let mut path = path.to_owned();
+        Ok(self.follow(path)?.map(|(target, _)| target))
+    }
+
+    /// As [`Self::target`], with the links on the way.
+    fn follow(&self, path: &Path) -> Result<Option<(PathBuf, Vec<OwnedLink>)>> {
+        let (mut path, mut links) = (path.to_owned(), Vec::new());
         for _ in 0..MAX_LINKS {
             match self.lstat(&path)? {
-                Some(FileState { kind: FileKind::Link(target), .. }) => {
+                Some(FileState { kind: FileKind::Link(target), uid, .. }) => {
+                    links.push((path.clone(), uid));
                     let folder = path.parent().unwrap_or(Path::new("/"));
                     // The kernel resolves `..` from the canonical folder, which differs from
                     // `folder` if a parent is a symlink, such as `/lib`.
@@ -93,7 +122,7 @@ impl System {
                     let folder = real_folder.and_then(io::Result::ok).unwrap_or(folder.to_owned());
                     path = super::absolute(&folder.join(target));
                 }
-                _ => return Ok(Some(path)),
+                _ => return Ok(Some((path, links))),
             }
         }
         Ok(None)

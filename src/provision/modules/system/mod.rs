@@ -134,7 +134,7 @@ impl System {
             operator: Arc::new(OfferedFiles::default()),
             predicted: PredictedFiles::default(),
             has_selinux: Path::new("/sys/fs/selinux/enforce").exists(),
-            tree: RootFs::of_this_machine()?,
+            tree: RootFs::for_playbooks()?,
             unflushed: BTreeSet::new(),
         })
     }
