@@ -1,7 +1,8 @@
 use async_recursion::async_recursion as boxed;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -22,6 +23,10 @@ use mesoform_secret::Secret;
 
 /// Time limit for commands run by [`Connection::exec`].
 const EXEC_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// See [`Connection::share`]. By the host's name in the inventory.
+static SHARED: std::sync::Mutex<BTreeMap<String, Weak<Connection>>> =
+    std::sync::Mutex::new(BTreeMap::new());
 
 /// An open, authenticated connection to a host.
 pub struct Connection {
@@ -62,6 +67,17 @@ impl Connection {
             slow_sudo: None,
             wrong_password: None,
         })
+    }
+
+    /// Lets other parts of this process use the connection while it exists, so that they need no login of their own.
+    pub fn share(self: &Arc<Self>) {
+        let mut all = SHARED.lock().unwrap_or_else(PoisonError::into_inner);
+        all.insert(self.target.name.clone(), Arc::downgrade(self));
+    }
+
+    /// The shared connection to this host. It may have been lost.
+    pub fn shared(host: &str) -> Option<Arc<Self>> {
+        SHARED.lock().unwrap_or_else(PoisonError::into_inner).get(host)?.upgrade()
     }
 
     /// Calls `on_slow` if sudo takes more than a few seconds.

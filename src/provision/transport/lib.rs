@@ -46,6 +46,7 @@ pub use known_hosts::{KeyStatus, KnownHost, KnownHosts, Marker, NewHostKey, NewH
 pub use mesoform_secret::Secret;
 pub use session_options::ignored_ssh_arguments;
 pub use shell::shell_word;
+pub use ssh::ConnectionLog;
 pub use sudo::{BecomeMethod, SudoOptions};
 pub use target::{AddressFamily, ConnectionKind, HostKeyChecking, SessionOptions, Target};
 pub use target_options::TargetOptions;

@@ -112,7 +112,8 @@ pub(crate) fn wrap(command: &str, options: &SudoOptions, prompt: &str) -> String
         }
         BecomeMethod::Doas => format!("{exe} -n {} -- sh -c {quoted}", flags.unwrap_or_default()),
     };
-    format!("env LC_ALL=C {line}")
+    // Not `env`: that of uutils 0.0.30 takes sudo's `-S` for its own. csh has no `NAME=value command`.
+    format!("sh -c 'LC_ALL=C exec \"$@\"' sh {line}")
 }
 
 /// Removes `-n` from the flags of sudo if there is a password, as Ansible does.
@@ -152,9 +153,9 @@ pub(crate) fn asks_again(stderr: &str, prompt: &str) -> bool {
     stderr.matches(prompt).count() > 1 || contains_any(stderr, &TRY_AGAIN)
 }
 
-/// Whether `env`, which starts sudo in the command line of [`wrap`], has not found sudo.
+/// Whether the shell that starts sudo in the command line of [`wrap`] has not found sudo.
 fn reports_missing_sudo(line: &str) -> bool {
-    line.starts_with("env: ") && line.contains("sudo")
+    line.contains("exec: ") && line.contains("sudo: not found")
 }
 
 /// Returns an error if sudo itself failed. This is recognised by sudo's messages, which are in

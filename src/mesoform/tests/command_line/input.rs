@@ -241,7 +241,8 @@ fn cluster_without_credentials_is_not_changed() {
     for command in ["up", "adopt"] {
         folder.call(&format!("{command} -i hosts.ini")).expect_code(UNREACHABLE);
     }
-    assert_eq!(folder.names(), ["hosts.ini"]);
+    // The user's cache has the times of the connections.
+    assert_eq!(folder.names(), ["cache", "hosts.ini"]);
 }
 
 #[test]

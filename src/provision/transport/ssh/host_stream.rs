@@ -2,6 +2,7 @@
 
 use std::io;
 use std::process::Stdio;
+use std::time::SystemTime;
 
 use mesoform_backoff::Backoff;
 use russh::client::Handle;
@@ -10,6 +11,7 @@ use tokio::process::{ChildStderr, Command};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
+use super::rate_limit::{ConnectionLog, PERIOD};
 use super::{Client, tcp};
 use crate::host_messages::HostMessages;
 use crate::target::Target;
@@ -40,8 +42,37 @@ pub(super) async fn open_stream(
     match (jump_host, &target.proxy_command) {
         (Some(jump_host), _) => connect_through(target, jump_host).await,
         (None, Some(command)) => start_proxy_command(target, command, messages),
-        (None, None) => connect_directly(target).await,
+        (None, None) => connect_within_limit(target).await,
     }
+}
+
+/// Waits once if a refusal may come from a limit on new connections.
+async fn connect_within_limit(target: &Target) -> Result<Box<dyn ByteStream>> {
+    let Some(log) = ConnectionLog::installed() else { return connect_directly(target).await };
+    let address = host_and_port(target);
+    let stream = async {
+        if log.may_be_limited(&address, SystemTime::now()) {
+            match timeout(target.timeout, tcp::connect(target))
+                .await
+                .map_err(|_| no_answer(target))?
+            {
+                Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {}
+                connected => {
+                    let stream =
+                        connected.and_then(|stream| stream.set_nodelay(true).map(|()| stream));
+                    return Ok(Box::new(stream.map_err(|error| unreachable(target, &error))?) as _);
+                }
+            }
+            (log.report)(&format!(
+                "{}: {address} refuses connections after several in a row, as with `ufw limit`; waiting {} s",
+                target.name,
+                PERIOD.as_secs()
+            ));
+            tokio::time::sleep(PERIOD).await;
+        }
+        connect_directly(target).await
+    };
+    stream.await.inspect(|_| log.record(&address, SystemTime::now()))
 }
 
 /// Connects by TCP. Retries within the time limit if the connection is refused or gets no answer,
@@ -143,9 +174,10 @@ async fn collect(stderr: ChildStderr, messages: HostMessages) {
 
 fn unreachable(target: &Target, error: &io::Error) -> TransportError {
     let (cause, remedy) = match error.kind() {
-        io::ErrorKind::ConnectionRefused => {
-            ("connection refused".to_owned(), "check that sshd is running there, and ansible_port")
-        }
+        io::ErrorKind::ConnectionRefused => (
+            "connection refused".to_owned(),
+            "check that sshd is running there, and ansible_port; if the host has `ufw limit`, wait half a minute",
+        ),
         io::ErrorKind::TimedOut => return no_answer(target),
         io::ErrorKind::HostUnreachable | io::ErrorKind::NetworkUnreachable => {
             (error.to_string(), "check that the host is running, and the network to it")

@@ -6,6 +6,7 @@ mod connect;
 mod control_master;
 mod host_stream;
 mod jump;
+mod rate_limit;
 mod tcp;
 
 use std::borrow::Cow;
@@ -26,6 +27,7 @@ use client::Client;
 use connect::connect_with_retries;
 use control_master::ControlMaster;
 use jump::JumpHost;
+pub use rate_limit::ConnectionLog;
 
 /// An authenticated connection.
 pub(crate) struct Ssh {

@@ -43,7 +43,7 @@ fn sudo_messages_are_distinguished_from_output() {
     let output = sudo_error("h", &with_password(), &one, output);
     assert!(matches!(output, Some(TransportError::SudoRefused { .. })), "{output:?}");
     let missing =
-        sudo_error("h", &without_password(), &Exit::Code(127), "env: 'sudo': No such file\n");
+        sudo_error("h", &without_password(), &Exit::Code(127), "sh: 1: exec: sudo: not found\n");
     assert!(matches!(missing, Some(TransportError::SudoMissing { .. })), "{missing:?}");
     let other_program = "sh: 1: sudoreplay: not found\n";
     assert!(sudo_error("h", &without_password(), &Exit::Code(127), other_program).is_none());
@@ -109,6 +109,6 @@ fn ansible_become_variables_are_used() {
         (Doas, "", "", true, "doas -n  -- sh -c 'id'"),
     ] {
         let line = wrap("id", &options(method, exe, flags, password), "p");
-        assert_eq!(line, format!("env LC_ALL=C {expected}"));
+        assert_eq!(line, format!("sh -c 'LC_ALL=C exec \"$@\"' sh {expected}"));
     }
 }
