@@ -38,9 +38,14 @@ mod tests {
     use super::*;
     use tokio::sync::watch;
 
+    /// A free UDP port may be in use for TCP.
+    fn server() -> Server {
+        (0..20).find_map(|_| Server::bind(([127, 0, 0, 1], 0).into()).ok()).unwrap()
+    }
+
     #[tokio::test]
     async fn the_probe_waits_until_the_server_answers() {
-        let server = Server::bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let server = server();
         let probe = server.probe().unwrap();
         assert!(timeout(RETRY_INTERVAL * 3 / 2, probe.ask()).await.is_err());
 
@@ -53,7 +58,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_query_that_does_not_arrive_is_no_hang() {
-        let server = Server::bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let server = server();
         let elsewhere = UdpSocket::bind("127.0.0.1:0").await.unwrap();
         let probe = Probe { address: elsewhere.local_addr().unwrap(), ..server.probe().unwrap() };
         assert_eq!(probe.ask().await.unwrap_err().kind(), io::ErrorKind::WouldBlock);
