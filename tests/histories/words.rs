@@ -125,6 +125,8 @@ words! {
         /// The disks of the host's voter and of its agent.
         FullDisks = "full-disks",
         FirewallReload = "firewall-reload",
+        /// The operator loads a file whose last rule rejects all that the host would forward.
+        FirewallFile = "firewall-file",
         /// The operator reloads the rules for containers, with one that closes a port.
         ClosedPort = "closed-port",
         /// A firewall drops the DNS queries of containers.

@@ -3,6 +3,7 @@
 
 use crate::error::{OverlayError, Result};
 use crate::topology::Topology;
+use ipnet::Ipv4Net;
 use mesoform_nftables::Connection;
 use mesoform_subnets::PROBE_PORT;
 use mesoform_subnets::{
@@ -65,8 +66,9 @@ impl Iptables {
                 self.was_bridge_open |=
                     docker_opens_bridge(&listing) || !egress_rules_in(&listing).is_empty();
                 let is_needed = has_bridge && self.was_bridge_open;
-                let wanted = if is_needed { egress_rules(&listing) } else { Vec::new() };
-                added.extend(update_egress_rules(&listing, wanted).await?);
+                let wanted =
+                    if is_needed { egress_rules(&listing, topology.subnet) } else { Vec::new() };
+                added.extend(update_egress_rules(wanted).await?);
             }
             // Only Docker's rules in the table `raw` matter.
             let is_last = is_main_table && !has_docker_chain(&listing);
@@ -104,10 +106,11 @@ fn docker_passes_all(listing: &str) -> bool {
     docker_opens_bridge(listing) && has_replies && has_neighbours
 }
 
-/// `iptables -F` removes Docker's rules, but not its policy. These rules then let containers open connections, except to
-/// Docker's other networks. They come after all rules of the operator.
-fn egress_rules(listing: &str) -> Vec<String> {
-    if docker_passes_all(listing) || !listing.contains("-P FORWARD DROP") {
+/// A reload removes Docker's rules, and often leaves a policy or a last rule that drops the rest. These rules then let
+/// containers open connections, except to Docker's other networks. They come after all other rules of the operator.
+fn egress_rules(listing: &str, subnet: Subnet) -> Vec<String> {
+    let drops_rest = listing.contains("-P FORWARD DROP") || forward_rules(listing).any(drops_all);
+    if docker_passes_all(listing) || !drops_rest || has_allow_list(listing, subnet) {
         return Vec::new();
     }
     let mut rules = Vec::new();
@@ -121,20 +124,53 @@ fn egress_rules(listing: &str) -> Vec<String> {
     rules
 }
 
+fn forward_rules(listing: &str) -> impl Iterator<Item = &str> {
+    rules_in(listing).filter(|rule| rule.starts_with("FORWARD "))
+}
+
+fn drops_all(rule: &str) -> bool {
+    rule == "FORWARD -j DROP" || rule.starts_with("FORWARD -j REJECT")
+}
+
+/// Whether the operator says where containers may connect, so that all other targets are closed on purpose.
+fn has_allow_list(listing: &str, subnet: Subnet) -> bool {
+    rules_in(listing).any(|rule| {
+        let words = Vec::from_iter(rule.split(' '));
+        let value = |option: &str| {
+            let index = words.iter().position(|word| *word == option)?;
+            words.get(index + 1).copied().filter(|_| !words[..index].ends_with(&["!"]))
+        };
+        let chain = words.first().copied().unwrap_or_default();
+        let forwards = chain == DOCKER_CHAIN || chain.to_lowercase().contains("forward");
+        let source = value("-s").and_then(|source| source.parse::<Ipv4Net>().ok());
+        let is_from_containers = value("-i") == Some(BRIDGE)
+            || source.is_some_and(|source| {
+                source.contains(&subnet.net()) || subnet.net().contains(&source)
+            });
+        let has_target =
+            ["-d", "--dport", "--dports"].into_iter().any(|name| value(name).is_some());
+        forwards && is_from_containers && has_target && value("-j") == Some("ACCEPT")
+    })
+}
+
 fn egress_rules_in(listing: &str) -> Vec<&str> {
     rules_in(listing).filter(|rule| rule.contains(EGRESS_COMMENT)).collect()
 }
 
-/// Their order matters, so all are replaced if one differs. Returns the rules that were missing.
-async fn update_egress_rules(listing: &str, mut wanted: Vec<String>) -> Result<Vec<String>> {
-    let found = egress_rules_in(listing);
-    if found != wanted {
-        for rule in &wanted {
-            change(IPTABLES, "filter", "-A", rule).await?;
-        }
-        // This removes the first of two equal rules.
+/// Their order matters, so all are replaced if one differs, or if the operator has added a rule after them.
+/// Returns the rules that were missing.
+async fn update_egress_rules(mut wanted: Vec<String>) -> Result<Vec<String>> {
+    let listing = list(IPTABLES, "filter").await?;
+    let found = egress_rules_in(&listing);
+    let reached = Vec::from_iter(forward_rules(&listing).take_while(|rule| !drops_all(rule)));
+    let own_count = reached.iter().filter(|rule| found.contains(rule)).count();
+    if found != wanted || !reached.ends_with(&found) {
         for rule in &found {
             change(IPTABLES, "filter", "-D", rule).await?;
+        }
+        for (number, rule) in (reached.len() - own_count + 1..).zip(&wanted) {
+            let rule = rule.replacen("FORWARD", &format!("FORWARD {number}"), 1);
+            change(IPTABLES, "filter", "-I", &rule).await?;
         }
     }
     wanted.retain(|rule| !found.contains(&rule.as_str()));
@@ -224,10 +260,10 @@ pub async fn open_firewalld(topology: &Topology) -> Result<bool> {
 /// Removes all that the other functions have added.
 pub async fn close(subnet: Option<Subnet>) -> Result<()> {
     update_tunnel_rules(IP6TABLES, "filter", &list(IP6TABLES, "filter").await?, None).await?;
+    update_egress_rules(Vec::new()).await?;
     for table in TABLES {
         let listing = list(IPTABLES, table).await?;
         update_tunnel_rules(IPTABLES, table, &listing, None).await?;
-        update_egress_rules(&listing, Vec::new()).await?;
         let own = own_rules(table);
         for rule in rules_in(&listing).filter(|rule| own.iter().any(|own| own == rule)) {
             change(IPTABLES, table, "-D", rule).await?;
@@ -399,6 +435,32 @@ mod tests {
             ["INPUT", "FORWARD", DOCKER_CHAIN].map(|chain| position(chain, listing)),
             [1, 2, 3]
         );
+    }
+
+    fn egress_rules(listing: &str) -> Vec<String> {
+        super::egress_rules(listing, Subnet::containing([10, 32, 7, 1].into()))
+    }
+
+    #[test]
+    fn egress_stays_closed_where_the_operator_lists_the_targets_of_containers() {
+        for end in ["-P FORWARD DROP", "-A FORWARD -j DROP", "-A FORWARD -j REJECT --reject-with x"]
+        {
+            for (rule, is_allow_list) in [
+                ("FORWARD -s 10.32.0.0/12 -d 10.0.0.1/32 -j ACCEPT", true),
+                ("DOCKER-USER -s 10.32.7.9/32 -p tcp -m tcp --dport 443 -j ACCEPT", true),
+                (
+                    "ufw-user-forward -i mesoform0 -p tcp -m multiport --dports 80,443 -j ACCEPT",
+                    true,
+                ),
+                ("FORWARD -s 192.168.0.0/16 -d 10.0.0.1/32 -j ACCEPT", false),
+                ("FORWARD -s 10.32.0.0/12 -d 10.0.0.1/32 -j DROP", false),
+                ("INPUT -s 10.0.0.0/8 -p tcp -m tcp --dport 22 -j ACCEPT", false),
+                ("DOCKER -d 10.32.7.2/32 ! -i mesoform0 -p tcp -m tcp --dport 80 -j ACCEPT", false),
+            ] {
+                let listing = format!("-A {rule}\n{end}\n");
+                assert_eq!(egress_rules(&listing).is_empty(), is_allow_list, "{listing}");
+            }
+        }
     }
 
     #[test]

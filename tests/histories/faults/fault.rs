@@ -72,7 +72,7 @@ impl Fault {
             Leak => &["memory"],
             DockerHang => &["docker", "engine"],
             FullDisk | FullDisks => &["disk", "space"],
-            FirewallReload | ClosedPort => &["firewall", "rule"],
+            FirewallReload | FirewallFile | ClosedPort => &["firewall", "rule"],
             BlockedDns => &["dns"],
             Delete => &["firewall", "rule", "route", "address", "link", "interface", "bridge"],
             BlockedTunnel => &["tunnel", "overlay", "udp"],

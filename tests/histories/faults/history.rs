@@ -86,10 +86,12 @@ fn pick<T: Copy>(choices: &[T], rng: &mut StdRng) -> T {
 
 impl Step {
     fn random(kind: FaultKind, daemon: Daemon, rng: &mut StdRng) -> Self {
-        use FaultKind::{BlockedDns, ClosedPort, Delete, FirewallReload, KillInstance};
+        use FaultKind::{
+            BlockedDns, ClosedPort, Delete, FirewallFile, FirewallReload, KillInstance,
+        };
         let places: &[Place] = match kind {
             // Other hosts may have no container.
-            KillInstance | Delete | FirewallReload | ClosedPort | BlockedDns => {
+            KillInstance | Delete | FirewallReload | FirewallFile | ClosedPort | BlockedDns => {
                 &[Place::Web, Place::Db]
             }
             FaultKind::FullDisks => &[Place::Idle],

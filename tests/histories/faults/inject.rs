@@ -28,6 +28,9 @@ const LEAK: &str = r#"exec awk 'BEGIN {
     mib = "x"; for (i = 0; i < 20; i++) mib = mib mib
     for (i = 0; i < 1024; i++) { kept[i] = mib i; if (i % 16 == 0) system("sleep 1") }
 }'"#;
+/// People save the output of `nft list ruleset`, and a line that does not load leaves them without a firewall.
+const LOAD_SAVED_TABLES: &str = "nft list tables | grep mesoform | while read -r table; do nft list $table; done \
+    | unshare --net nft -f -";
 /// Those of VXLAN and WireGuard.
 const TUNNEL_PORTS: &str = "-p udp -m multiport --dports 4789,5059";
 
@@ -85,7 +88,15 @@ pub fn inject(site: &Site<'_>, fault: &Fault, meanwhile: impl FnOnce()) {
             host.move_voter_to_own_disk();
         }
         FaultKind::FullDisks => with_full_disks(site, fault, meanwhile),
-        FaultKind::FirewallReload => run("nft flush ruleset"),
+        FaultKind::FirewallReload => {
+            run(LOAD_SAVED_TABLES);
+            run("nft flush ruleset");
+        }
+        FaultKind::FirewallFile => {
+            run(
+                r"printf '*filter\n:FORWARD ACCEPT\n-A FORWARD -j REJECT\nCOMMIT\n' | iptables-restore",
+            );
+        }
         FaultKind::ClosedPort => {
             let rule = format!("-A DOCKER-USER -o mesoform0 -p tcp --dport {CLOSED_PORT} -j DROP");
             let rules =

@@ -112,13 +112,14 @@ impl Operator<'_> {
             alerts: self.alerts_of(fault, began),
             instances: &instances,
         };
-        let recovery = if fault.step.kind == FaultKind::FirewallReload {
-            self.expect_requests(ended)
-                .and_then(|()| self.expect_new_instance(fault, began))
-                .and_then(|()| self.restart_docker(fault))
-        } else {
-            self.expect_recovery(ended)
-        };
+        let recovery =
+            if matches!(fault.step.kind, FaultKind::FirewallReload | FaultKind::FirewallFile) {
+                self.expect_requests(ended)
+                    .and_then(|()| self.expect_new_instance(fault, began))
+                    .and_then(|()| self.restart_docker(fault))
+            } else {
+                self.expect_recovery(ended)
+            };
         if fault.step.kind == FaultKind::ClosedPort {
             violations.extend(self.expect_closed_port(fault).err());
         }
@@ -223,7 +224,11 @@ impl Operator<'_> {
 
     /// Only Docker can write its own rules again, and only the operator restarts it.
     fn restart_docker(&self, fault: &Fault) -> Result<(), Violation> {
-        self.site.hosts[fault.host - 1].run(RESTART_DOCKER).expect_success();
+        let host = &self.site.hosts[fault.host - 1];
+        if fault.step.kind == FaultKind::FirewallFile {
+            host.filter("-D FORWARD -j REJECT");
+        }
+        host.run(RESTART_DOCKER).expect_success();
         self.expect_recovery(Instant::now())
     }
 

@@ -34,7 +34,7 @@ impl Loss {
                 "Docker's firewall rules are gone, which also cuts off running containers outside the host's network"
             }
             Self::OtherNetworks => {
-                "Docker's firewall rules are gone, which affects only containers outside the overlay network"
+                "Docker's firewall rules are gone, so only containers of the overlay network can start"
             }
         }
     }
@@ -110,8 +110,10 @@ fn is_intact(rules: &str) -> bool {
     let mut tables = rules.split("\nCOMMIT").filter(|table| {
         table.lines().any(|line| line.starts_with("-A ") && line.trim_end().ends_with(" -j DOCKER"))
     });
+    // Docker writes some rules again when it tries to create a network, but fails without this chain.
+    let has_chain = rules.contains(":DOCKER-ISOLATION") || rules.contains(":DOCKER-FORWARD");
     // Only `nft` can read an incompatible table.
-    tables.nth(1).is_some() || rules.contains("incompatible")
+    tables.nth(1).is_some() && has_chain || rules.contains("incompatible")
 }
 
 /// `None`: the program is missing or has failed.
@@ -147,9 +149,11 @@ mod tests {
     #[test]
     fn both_tables_must_have_their_rules() {
         let nat = "*nat\n-A PREROUTING -m addrtype --dst-type LOCAL -j DOCKER\nCOMMIT\n";
-        let filter = |rule: &str| format!("*filter\n:DOCKER - [0:0]\n-A {rule}\nCOMMIT\n");
+        let filter =
+            |rule: &str| format!("*filter\n:DOCKER-ISOLATION-STAGE-1 - [0:0]\n-A {rule}\nCOMMIT\n");
         for rule in ["FORWARD -o docker0 -j DOCKER", "DOCKER-BRIDGE -o docker0 -j DOCKER"] {
             assert!(is_intact(&(filter(rule) + nat)) && !is_intact(&filter(rule)));
+            assert!(!is_intact(&(filter(rule).replace("-ISOLATION-STAGE-1", "") + nat)));
         }
         assert!(!is_intact(&(filter("FORWARD -j DOCKER-USER") + nat)) && !is_intact(""));
         assert!(is_intact("# Table `filter' is incompatible, use 'nft' tool.\n"));

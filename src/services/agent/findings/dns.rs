@@ -37,7 +37,8 @@ fn explain(server: IpAddr) -> Problem {
     let cause =
         "a firewall drops the DNS queries of its containers, so they do not find other apps";
     let cure = format!(
-        "run `ufw allow to {server} port 53` there, or `iptables -I INPUT -d {server} -j ACCEPT`"
+        "run `ufw allow to {server} port 53` there, or `iptables -I INPUT -d {server} -j ACCEPT`; \
+         for nftables, `mesoform doctor` names the command"
     );
     Problem::new(Kind::DnsFilter, "", cause, cure).into_warning()
 }
