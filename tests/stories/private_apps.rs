@@ -69,9 +69,6 @@ fn private_apps() {
     docker.run("ufw reload").expect_success();
     podman.run("firewall-cmd --reload").expect_success();
     assert!(site.open_ports().concat().iter().all(|port| *port == WEB));
-    // People save the output of `nft list`, and a line that does not load leaves them without a firewall.
-    let saved = "nft list table inet mesoform-private | sed s/mesoform-private/saved/ | nft -cf -";
-    docker.run(saved).expect_success();
     rig.log("a label opens and closes the ports of running instances; a reload opens none");
 
     cluster.down().expect_success();

@@ -39,8 +39,14 @@ pub fn table(closed: &Closed) -> Table {
     // For commands, containers in the host's network, and the engines' proxies.
     let local =
         [TCP, UDP].map(|it| rule(has_protocol(it), &[DestinationPort, InSet("local"), Drop]));
+    // Without the protocol, `nft` cannot load its own listing of this rule, and so none of a saved ruleset.
+    let published = |protocol| {
+        let condition = [has_protocol(protocol), has_destination_nat()].concat();
+        rule(condition, &[OriginalPort, InSet("published"), Drop])
+    };
     let forwarded = [
-        rule(has_destination_nat(), &[OriginalPort, InSet("published"), Drop]),
+        published(TCP),
+        published(UDP),
         // A neighbour can use this host as its gateway to a container, and engines can publish at random ports.
         rule(is_ipv4(), &[DESTINATION_V4, InSet("containers4"), Drop]),
         rule(is_ipv6(), &[DESTINATION_V6, InSet("containers6"), Drop]),
