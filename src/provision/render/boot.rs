@@ -36,6 +36,7 @@ pub struct BootConfig {
     pub missing_parts: MissingParts,
 }
 
+const DOCKER_TMPFILES: &str = "/etc/tmpfiles.d/mesoform-docker.conf";
 pub(crate) const HOSTNAME_FILE: &str = "/etc/hostname";
 
 /// Prefix of mesoform's units. Only units with this prefix wait for the units that download the
@@ -163,7 +164,11 @@ impl BootConfig {
         let Some(settings) = &self.preinstalled_docker_settings else { return Cow::Borrowed(self) };
         let mut boot = self.clone();
         if let Some(file) = boot.files.iter_mut().find(|file| file.path == settings.path) {
-            file.clone_from(settings);
+            // systemd-tmpfiles writes the file only if the image has none.
+            let text =
+                settings.content.replace('\\', "\\\\").replace('\n', "\\n").replace('%', "%%");
+            let content = format!("f {} 0644 root root - {text}\n", settings.path.display());
+            *file = File { path: DOCKER_TMPFILES.into(), content, ..settings.clone() };
         }
         Cow::Owned(boot)
     }

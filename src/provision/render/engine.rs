@@ -85,6 +85,22 @@ impl Engine {
             .into()
     }
 
+    /// The unit that installs the packages, with [`Self::settings_command`] before them.
+    pub(crate) fn install_with_settings(&self, for_new: &File, for_existing: &File) -> File {
+        let quote = |word: &String| {
+            let escaped = word.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
+            format!("\"{}\"", escaped.replace('$', "$$").replace('%', "%%"))
+        };
+        let words =
+            Vec::from_iter(self.settings_command(for_new, for_existing).iter().skip(1).map(quote));
+        let content = format!(
+            "{}\n[Service]\nExecStartPre=-/bin/sh {}\n",
+            self.install.content,
+            words.join(" ")
+        );
+        File { content, ..self.install.clone() }
+    }
+
     /// Commands that install, enable and start the engine. They wait for the installation, since the operator's own
     /// commands may need the engine.
     pub(crate) fn commands(&self) -> [Vec<String>; 3] {

@@ -1,7 +1,7 @@
 //! Renders a plan as a tree of files, for images, packages and other tools.
 
 use crate::boot::HOSTNAME_FILE;
-use crate::{BootConfig, Link};
+use crate::{BootConfig, File, Link};
 use mesoform_plan::{Ownership, paths, unit_file, wants_link};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -34,8 +34,13 @@ pub fn tree(boot: &BootConfig) -> FileTree {
         file(SYSUSERS.into(), Ownership::root(0o644), sysusers(boot));
     }
     file(TMPFILES.into(), Ownership::root(0o644), tmpfiles(boot));
-    let install_unit = boot.engine.iter().map(|engine| &engine.install);
-    for source in boot.files.iter().chain(install_unit) {
+    // A copy of the tree would overwrite the settings of an engine in the image, so the host writes them.
+    let settings = boot.docker_settings();
+    let install_unit = boot.engine.as_ref().map(|engine| match settings {
+        Some((for_new, for_existing)) => engine.install_with_settings(for_new, for_existing),
+        None => engine.install.clone(),
+    });
+    for source in own_files(boot).chain(&install_unit) {
         file(source.path.clone(), source.ownership.clone(), source.content.clone());
     }
     let links =
@@ -47,6 +52,11 @@ pub fn tree(boot: &BootConfig) -> FileTree {
     let links = links.chain(install_unit_link);
     entries.extend(links.map(|link| (link.path, Entry::Link { target: link.target })));
     FileTree(entries)
+}
+
+fn own_files(boot: &BootConfig) -> impl Iterator<Item = &File> {
+    let settings = boot.docker_settings().map(|(for_new, _)| &for_new.path);
+    boot.files.iter().filter(move |file| Some(&file.path) != settings)
 }
 
 fn sysusers(boot: &BootConfig) -> String {
@@ -66,7 +76,7 @@ fn tmpfiles(boot: &BootConfig) -> String {
         let (path, user, group) = (quoted(&directory.path), name(user), name(group));
         let _ = writeln!(text, "d {path} {mode:04o} {user} {group}");
     }
-    for file in &boot.files {
+    for file in own_files(boot) {
         let Ownership { user, group, mode } = &file.ownership;
         let (path, user, group) = (quoted(&file.path), name(user), name(group));
         let _ = writeln!(text, "z {path} {mode:04o} {user} {group}");

@@ -1,32 +1,22 @@
-use crate::commands::{CommandLine, run_checked};
-use crate::{ApplyError, Host, Result};
-use std::time::Duration;
+use crate::engine_api::{CLUSTER_LABEL, Engine};
+use crate::{Host, Result};
 
 /// The systemd slice of all tasks. Containers may run outside of it, and then keep running when the
 /// slice is stopped.
 pub const SLICE: &str = "mesoform-tasks.slice";
-/// Label with the name of the cluster, on all containers that agents start.
-pub const LABEL: &str = "mesoform.cluster";
-/// `podman rm --force` gives each container 10 s to stop.
-const REMOVAL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Removes all containers of the cluster. A container outlives its task if the executor was
 /// killed, or if the engine did not respond to the executor.
 pub fn remove_all(host: &Host, cluster: &str) -> Result<()> {
-    for program in ["docker", "podman"] {
-        let filter = format!("label={LABEL}={cluster}");
-        let list = CommandLine::new(program, &["ps", "--all", "--quiet", "--filter", &filter]);
-        let found = match host.commands.run(&list) {
-            Ok(done) if done.code == Some(0) => done.stdout,
-            // The engine is not installed or does not run, so it has no running containers.
-            Ok(_) | Err(ApplyError::NoCommand { .. }) => continue,
-            Err(error) => return Err(error),
-        };
-        let ids: Vec<&str> = found.split_whitespace().collect();
-        if !ids.is_empty() {
-            let remove = CommandLine::new(program, &["rm", "--force", "--volumes"]).with_args(&ids);
-            run_checked(host.commands.as_ref(), &remove.with_timeout(REMOVAL_TIMEOUT))?;
+    let label = format!("{CLUSTER_LABEL}={cluster}");
+    for engine in host.engines() {
+        for id in engine.containers(&[("label", &label)])? {
+            remove(&engine, &id)?;
         }
     }
     Ok(())
+}
+
+pub fn remove(engine: &Engine, id: &str) -> Result<()> {
+    engine.call("DELETE", &format!("/containers/{id}?force=1&v=1"), None).map(drop)
 }

@@ -1,18 +1,15 @@
-use crate::commands::CommandLine;
+use crate::engine_api::Engine;
 use crate::{Host, Result};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::time::Duration;
 
 /// The agent's data folder. Its file `images.json` lists the images that mesoform has pulled. An
 /// image that is not in that list yet is recorded in the `pulled.json` of its task.
 const AGENT_DIR: &str = "/var/lib/mesoform/agent";
 /// Maximum size of `images.json` and `pulled.json`, in bytes.
 const MAX_SIZE: u64 = 16 * 1024 * 1024;
-/// Time limit for the removal of an image, which takes long on a busy disk.
-const REMOVAL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// `images.json`: the pulled images, by id.
 #[derive(Deserialize)]
@@ -36,6 +33,14 @@ struct PulledImage {
     is_new: bool,
 }
 
+/// An image as the engine describes it.
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Image {
+    id: String,
+    repo_tags: Option<Vec<String>>,
+}
+
 /// Removes the images that mesoform has pulled, if `folder` contains the agent's data. The caller
 /// removes `folder` next. Keeps images that mesoform did not pull, and images that containers use.
 pub fn remove_pulled(host: &Host, folder: &Path) -> Result<()> {
@@ -43,18 +48,20 @@ pub fn remove_pulled(host: &Host, folder: &Path) -> Result<()> {
         return Ok(());
     }
     let images = pulled_images(host)?;
-    for program in ["docker", "podman"] {
+    for engine in host.engines() {
+        let inspect = |image: &str| engine.get::<Image>(&format!("/images/{image}/json")).ok();
         for (id, names) in &images {
             // The tag may have moved to another image.
             for name in names {
-                let found = inspect(host, program, "{{.Id}}", name);
-                if found.is_some_and(|found| without_algorithm(&found) == without_algorithm(id)) {
-                    remove(host, program, name);
+                if inspect(name)
+                    .is_some_and(|found| without_algorithm(&found.id) == without_algorithm(id))
+                {
+                    remove(&engine, name);
                 }
             }
             // The image is dangling if all its tags have moved to newer images.
-            if inspect(host, program, "{{len .RepoTags}}", id).is_some_and(|names| names == "0") {
-                remove(host, program, id);
+            if inspect(id).is_some_and(|found| found.repo_tags.is_none_or(|tags| tags.is_empty())) {
+                remove(&engine, id);
             }
         }
     }
@@ -86,19 +93,9 @@ fn read<T: DeserializeOwned>(host: &Host, path: &Path) -> Result<Option<T>> {
     Ok(text.and_then(|text| serde_json::from_str(&text).ok()))
 }
 
-/// A property of an image; `None` if the engine has no such image, is not installed, or does not run.
-fn inspect(host: &Host, program: &str, format: &str, image: &str) -> Option<String> {
-    let inspect = CommandLine::new(program, &["image", "inspect", "--format", format, image]);
-    let done = host.commands.run(&inspect).ok().filter(|done| done.code == Some(0))?;
-    Some(done.stdout.trim().to_owned())
-}
-
-/// Ignores the exit code, since the engine refuses to remove an image that a container uses.
-fn remove(host: &Host, program: &str, image: &str) {
-    let remove = CommandLine::new(program, &["image", "rm", image]).with_timeout(REMOVAL_TIMEOUT);
-    if let Err(error) = host.commands.run(&remove) {
-        tracing::warn!(image, %error, "cannot remove an image");
-    }
+/// Ignores errors, since the engine refuses to remove an image that a container uses.
+fn remove(engine: &Engine, image: &str) {
+    let _ = engine.call("DELETE", &format!("/images/{image}"), None);
 }
 
 /// The id without the name of the hash algorithm, which Podman omits.

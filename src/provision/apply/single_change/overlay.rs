@@ -2,8 +2,10 @@
 
 use super::containers;
 use crate::commands::{CommandLine, run_checked};
-use crate::{ApplyError, Host, Result};
+use crate::engine_api::{CLUSTER_LABEL, Engine};
+use crate::{Host, Result};
 use mesoform_subnets::{ENGINE_NETWORK, SUBNET_LABEL};
+use serde_json::json;
 use std::path::Path;
 use std::time::Duration;
 
@@ -25,46 +27,27 @@ pub fn remove(host: &Host, cluster: &str) -> Result<()> {
     host.systemd().stop(UNIT)?;
     let tear_down = CommandLine::new(PROGRAM, &["--config", SETTINGS, "--tear-down"]);
     run_checked(host.commands.as_ref(), &tear_down.with_timeout(TIMEOUT))?;
-    for engine in ["docker", "podman"] {
-        remove_engine_network(host, engine, cluster)?;
-    }
-    Ok(())
+    host.engines().iter().try_for_each(|engine| remove_engine_network(engine, cluster))
 }
 
-fn remove_engine_network(host: &Host, engine: &str, cluster: &str) -> Result<()> {
-    let command = |args: &[&str]| CommandLine::new(engine, args).with_timeout(TIMEOUT);
-    let list = |args: &[&str]| match host.commands.run(&command(args)) {
-        Ok(done) if done.code == Some(0) => {
-            Ok(done.stdout.split_whitespace().map(str::to_owned).collect::<Vec<_>>())
-        }
-        // The engine is not installed or does not run.
-        Ok(_) | Err(ApplyError::NoCommand { .. }) => Ok(Vec::new()),
-        Err(error) => Err(error),
-    };
-    if list(&["network", "ls", "--quiet", "--filter", &format!("label={SUBNET_LABEL}")])?.is_empty()
-    {
+fn remove_engine_network(engine: &Engine, cluster: &str) -> Result<()> {
+    if engine.networks(&[("label", SUBNET_LABEL)])?.is_empty() {
         return Ok(());
     }
-    let in_network = format!("network={ENGINE_NETWORK}");
-    let members = ["ps", "--all", "--quiet", "--filter", &in_network];
-    let in_cluster = format!("label={}={cluster}", containers::LABEL);
-    let own = list(&[&members[..], &["--filter", &in_cluster]].concat())?;
-    // Executors remove their containers at the same time, so only the last command must succeed.
-    if !own.is_empty() {
-        host.commands.run(&command(&["stop"]).with_args(&own))?;
+    let (in_network, label) = (("network", ENGINE_NETWORK), format!("{CLUSTER_LABEL}={cluster}"));
+    let own = engine.containers(&[in_network, ("label", &label)])?;
+    // Executors remove their containers at the same time, so only the last request must succeed.
+    std::thread::scope(|threads| {
+        for id in &own {
+            threads.spawn(move || {
+                let _ = engine.call("POST", &format!("/containers/{id}/stop"), None);
+                containers::remove(engine, id)
+            });
+        }
+    });
+    for other in engine.containers(&[in_network])? {
+        let body = json!({ "Container": other, "Force": true });
+        let _ = engine.call("POST", &format!("/networks/{ENGINE_NETWORK}/disconnect"), Some(body));
     }
-    // One at a time, so that a container that has ended meanwhile does not fail the command for the others.
-    for container in &own {
-        host.commands.run(&command(&["rm", "--force", "--volumes", container]))?;
-    }
-    for other in list(&members)? {
-        host.commands.run(&command(&[
-            "network",
-            "disconnect",
-            "--force",
-            ENGINE_NETWORK,
-            &other,
-        ]))?;
-    }
-    run_checked(host.commands.as_ref(), &command(&["network", "rm", ENGINE_NETWORK])).map(drop)
+    engine.call("DELETE", &format!("/networks/{ENGINE_NETWORK}"), None).map(drop)
 }

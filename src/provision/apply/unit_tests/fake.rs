@@ -165,10 +165,6 @@ impl CommandRunner for FakeCommands {
             "addgroup" => self.add_line("etc/group", format!("{name}:x:990:")),
             "userdel" | "deluser" => self.remove_line("etc/passwd", name),
             "groupdel" | "delgroup" => self.remove_line("etc/group", name),
-            // The engine counts as not installed, unless the test provides a stub script.
-            "docker" | "podman" => {
-                return Err(ApplyError::NoCommand { program: call.program.clone() });
-            }
             other => panic!("{other}"),
         }
         Ok(success)

@@ -210,32 +210,64 @@ fn existing_engine_is_kept() {
     );
 }
 
+/// Serves Docker's socket. `answer` gives the JSON for the path of a GET. Returns the other requests.
+fn fake_engine(
+    test_host: &TestHost,
+    answer: fn(&str) -> Option<&'static str>,
+) -> std::sync::mpsc::Receiver<String> {
+    use std::io::{BufRead as _, BufReader, Write as _};
+    fs::create_dir_all(test_host.at("run")).unwrap();
+    let listener = std::os::unix::net::UnixListener::bind(test_host.at("run/docker.sock")).unwrap();
+    let (changes, received) = std::sync::mpsc::channel();
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let head = Vec::from_iter(
+                BufReader::new(&stream)
+                    .lines()
+                    .map_while(Result::ok)
+                    .take_while(|it| !it.is_empty()),
+            );
+            let Some(request) = head.first().and_then(|line| line.strip_suffix(" HTTP/1.0")) else {
+                continue;
+            };
+            let body = request
+                .strip_prefix("GET ")
+                .map_or_else(|| changes.send(request.to_owned()).ok().map(|()| ""), answer);
+            let (status, body) =
+                body.map_or((404, r#"{"message":"No such image"}"#), |body| (200, body));
+            write!(stream, "HTTP/1.0 {status} X\r\n\r\n{body}").unwrap();
+        }
+    });
+    received
+}
+
 #[test]
 fn leftover_containers_are_removed() {
     let test_host = prepared_host();
-    stub(&test_host, "docker", "note \"$@\"\n[ \"$1\" != ps ] || printf 'c1\\nc2\\n'\n");
+    let changes = fake_engine(&test_host, |_| Some(r#"[{"Id":"c1"},{"Id":"c2"}]"#));
     let slice = "mesoform-tasks.slice";
     fs::write(test_host.at("etc/systemd/system").join(slice), "").unwrap();
     let removed = plan(vec![Step::UnitAbsent { name: slice.into() }]);
     assert_eq!(apply(&test_host, &removed).0, Outcome::Done { changed: 1 });
-    let list = "docker ps --all --quiet --filter label=mesoform.cluster=prod";
-    assert_eq!(calls(&test_host), [list, "docker rm --force --volumes c1 c2"]);
+    assert_eq!(
+        Vec::from_iter(changes.try_iter()),
+        ["c1", "c2"].map(|id| format!("DELETE /containers/{id}?force=1&v=1"))
+    );
 }
 
 #[test]
 fn pulled_images_are_removed_with_the_agents_data() {
     let test_host = prepared_host();
-    let script = "[ \"$1 $2\" != 'image rm' ] || note \"$@\"
-case \"$*\" in
-*'{{.Id}} ours:1') echo sha256:aa ;;
-*'{{.Id}} taken:1') echo sha256:ff ;;
-*'{{.Id}} new:1') echo cc ;;
-*'{{.Id}} theirs:1') echo sha256:dd ;;
-*'{{len .RepoTags}} sha256:bb') echo 0 ;;
-*) exit 1 ;;
-esac
-";
-    stub(&test_host, "docker", script);
+    let changes = fake_engine(&test_host, |path| {
+        match path.strip_prefix("/images/")?.strip_suffix("/json")? {
+            "ours:1" => Some(r#"{"Id":"sha256:aa","RepoTags":["ours:1"]}"#),
+            "taken:1" => Some(r#"{"Id":"sha256:ff","RepoTags":["taken:1"]}"#),
+            "new:1" => Some(r#"{"Id":"cc","RepoTags":["new:1"]}"#),
+            "theirs:1" => Some(r#"{"Id":"sha256:dd","RepoTags":["theirs:1"]}"#),
+            "sha256:bb" => Some(r#"{"Id":"sha256:bb","RepoTags":[]}"#),
+            _ => None,
+        }
+    });
     let agent = test_host.at("/var/lib/mesoform/agent");
     fs::create_dir_all(agent.join("tasks/1")).unwrap();
     fs::create_dir_all(agent.join("tasks/2")).unwrap();
@@ -259,8 +291,8 @@ esac
     let removed =
         plan(vec![Step::Absent { path: "/var/lib/mesoform/agent".into(), recursive: true }]);
     assert_eq!(apply(&test_host, &removed).0, Outcome::Done { changed: 1 });
-    let removals = ["ours:1", "sha256:bb", "new:1"].map(|image| format!("docker image rm {image}"));
-    assert_eq!(calls(&test_host), removals);
+    let removals = ["ours:1", "sha256:bb", "new:1"].map(|image| format!("DELETE /images/{image}"));
+    assert_eq!(Vec::from_iter(changes.try_iter()), removals);
 }
 
 #[test]

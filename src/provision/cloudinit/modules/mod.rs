@@ -153,6 +153,7 @@ pub fn read(fields: &mut Fields<'_>, scripts: Vec<Script>) -> Vec<Box<dyn Module
     for key in ["output", "debug"] {
         fields.ignored(key, &format!("commands write to {STATE_DIR}/output.log"));
     }
+    fields.ignored("keyboard", "it only matters at the console; set it with `localectl` in runcmd");
     for key in CONSOLE_KEYS {
         fields.ignored(key, CONSOLE_REMEDY);
     }
@@ -208,7 +209,7 @@ const OTHER_SYSTEMS: [(&str, &str); 2] = [
 
 /// Keys of cloud-init that are not supported here. They get a specific message instead of
 /// "unknown".
-const UNSUPPORTED: [&str; 36] = [
+const UNSUPPORTED: [&str; 35] = [
     "ansible",
     "apk_repos",
     "apt_pipelining",
@@ -221,7 +222,6 @@ const UNSUPPORTED: [&str; 36] = [
     "fan",
     "grub-dpkg",
     "grub_dpkg",
-    "keyboard",
     "landscape",
     "launch-index",
     "lxd",

@@ -33,7 +33,7 @@ filter() {
     nft list chains | awk -v direction="$1" -v hook="type filter hook $2 " -v own="$3" '
       $1 == "table" { family = $2; table = $3 }
       $1 == "chain" { chain = $2 }
-      index($0, hook) && chain != own && table !~ /^(mesoform|mesoform-private|firewalld|netavark)$/ { print "@" direction, "nftables", family, table, chain }'
+      index($0, hook) && chain != own && table !~ /^(mesoform|mesoform-private|mesoform-metadata|firewalld|netavark)$/ { print "@" direction, "nftables", family, table, chain }'
   fi
 }
 
@@ -69,12 +69,16 @@ disk() {
   echo "@disk $1 $(timeout 5 stat -f -c '%S %b %a %c %d' "$path") $(findmnt -rn -o FSTYPE,OPTIONS,TARGET -T "$path" | tail -n 1)"
 }
 
-# containers ENGINE: the cluster's running containers that have an address, with their bridges and host ports of TCP.
+# containers ENGINE: the cluster's running containers, with their addresses and host ports.
+# An older mesoform cannot list them, but the engine's command can, if it is installed.
 containers() {
-  ids=$(timeout 10 "$1" ps --quiet --filter label=mesoform.cluster | head -n 20)
-  [ -n "$ids" ] || return
-  timeout 10 "$1" inspect --format '{{.State.Pid}} {{range .NetworkSettings.Networks}}{{.IPAddress}} {{end}}
-    {{- range $port, $all := .NetworkSettings.Ports}}{{range $all}} {{$port}}={{.HostPort}}{{end}}{{end}}' $ids |
+  timeout 20 /opt/mesoform/bin/mesoform containers || timeout 10 "$1" inspect --format '{{.State.Pid}} {{range .NetworkSettings.Networks}}{{.IPAddress}} {{end}}
+    {{- range $port, $all := .NetworkSettings.Ports}}{{range $all}} {{$port}}={{.HostPort}}{{end}}{{end}}' \
+    $(timeout 10 "$1" ps --quiet --filter label=mesoform.cluster | head -n 20)
+}
+
+bridged_containers() {
+  containers "$1" |
     while read -r pid address ports; do
       bridge=$(ip -4 route get "$address" | sed -n '1s/.* dev \([^ ]*\).*/\1/p')
       [ -z "$bridge" ] || echo "@container $pid $address $bridge $ports"
@@ -87,14 +91,14 @@ engine() {
   if is_active docker.service snap.docker.dockerd.service; then
     version=$(timeout 10 docker version --format '{{.Server.Version}}')
     case $? in
-    0 | 127) echo "@engine running Docker $version" && containers docker ;;
+    0 | 127) echo "@engine running Docker $version" && bridged_containers docker ;;
     *) echo @engine silent ;;
     esac
   elif is_active docker.socket; then
     echo @engine running Docker
   elif is_active podman.socket podman.service; then
     echo @engine running Podman
-    ! pgrep -x conmon >/dev/null || containers podman
+    ! pgrep -x conmon >/dev/null || bridged_containers podman
   elif command -v dockerd >/dev/null; then
     echo @engine stopped docker.service
   elif command -v podman >/dev/null; then

@@ -42,7 +42,8 @@ pub fn document(
     context: &RenderContext,
     limit: Option<usize>,
 ) -> Result<String, RenderError> {
-    let boot = if dialect == Dialect::Ignition { &*boot.with_preinstalled_engine() } else { boot };
+    let boot =
+        if dialect == Dialect::CloudConfig { boot } else { &*boot.with_preinstalled_engine() };
     let embedded_size = match dialect {
         Dialect::CloudConfig | Dialect::Coreos => cloud_config::embedded_size,
         Dialect::Ignition => ignition::embedded_size,

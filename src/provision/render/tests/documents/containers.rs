@@ -105,14 +105,16 @@ fn unit_of_the_operator_for_the_engine_is_written_once() {
 fn os_images_without_package_manager_use_preinstalled_engine() {
     let ignition = document(Dialect::Ignition, "a1");
     let settings =
-        find(&ignition["storage"]["files"], "path", "/etc/docker/daemon.json").unwrap().to_string();
+        find(&ignition["storage"]["files"], "path", "/etc/tmpfiles.d/mesoform-docker.conf")
+            .unwrap()
+            .to_string();
     assert!(
         settings.contains("10.0.0.100:5000") && !settings.contains("live-restore"),
         "{settings}"
     );
     let unit = find(&ignition["systemd"]["units"], "name", "docker.service").unwrap();
     assert_eq!(unit, &json!({"enabled": true, "name": "docker.service"}));
-    assert!(find(&ignition["storage"]["files"], "path", "/etc/docker/daemon.json").is_some());
+    assert!(find(&ignition["storage"]["files"], "path", "/etc/docker/daemon.json").is_none());
     let coreos = document(Dialect::Coreos, "a1");
     let unit = find(&coreos["coreos"]["units"], "name", "docker.service").unwrap();
     assert_eq!(unit, &json!({"name": "docker.service", "enable": true, "command": "start"}));
