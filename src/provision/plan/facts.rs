@@ -43,6 +43,9 @@ pub struct Facts {
     pub uid: u32,
     /// The cluster that the host belongs to.
     pub cluster: Option<ClusterIdentity>,
+    /// mesoform has never changed this host, and cloud-init is still at work, or about to reboot it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_in_first_boot: bool,
     /// The last mesoform run on this host.
     pub last_run: Option<LastRun>,
     pub lock: Option<Lock>,

@@ -33,7 +33,11 @@ pub(super) fn extend_query(host: &HostRun, query: &mut StateQuery) {
 /// Sets [`Run::applied`] to the newest record.
 pub(super) async fn read(run: &mut Run) {
     let mut all: Vec<AppliedSettings> = Vec::new();
-    for host in run.hosts.iter().filter(|host| host.observed.paths.contains_key(Path::new(FILE))) {
+    for host in run
+        .hosts
+        .iter()
+        .filter(|host| !host.spec.has_joined && host.observed.paths.contains_key(Path::new(FILE)))
+    {
         let text = match host.text_of(Path::new(FILE)) {
             Some(text) => text.to_owned(),
             None => master_ca::read_file(host, Path::new(FILE)).await.unwrap_or_default(),
@@ -142,7 +146,9 @@ fn shared_credentials(run: &Run) -> Option<Risk> {
 
 fn lacks(host: &HostRun, record: &str) -> bool {
     let stored = host.observed.paths.get(Path::new(FILE)).and_then(|it| it.sha256.as_ref());
+    // The record describes the whole cluster, and a thief of the lasting token may have joined.
     host.failure.is_none()
+        && !host.spec.has_joined
         && (host.spec.runs(Service::Master) || record.len() <= MAX_BYTES_ON_ALL_HOSTS)
         && stored != Some(&sha256_hex(record))
 }

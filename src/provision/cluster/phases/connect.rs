@@ -1,6 +1,7 @@
 //! Connects to each host and collects its facts and the state that its plan needs.
 
 use super::etcd::EtcdQuery;
+use super::first_boot::{BootWait, Next};
 use super::{host_plans, remove_services};
 use crate::run::{HostRun, Run, RunError};
 use crate::session::Session;
@@ -19,7 +20,7 @@ use std::time::Duration;
 
 /// Connects to all hosts and collects their state. Fails if too few hosts answer.
 pub(super) async fn inspect_all(run: &mut Run) -> Result<(), RunError> {
-    inspect_with_plans(run).await?;
+    inspect_with_plans(run, BootWait::new(run.ssh_wait)).await?;
     continue_if_majority_remains(run)
 }
 
@@ -33,7 +34,7 @@ pub(super) async fn inspect_all_for_restart(run: &mut Run) -> Result<(), RunErro
 
 /// Same as [`inspect_all`] for a restore, which works without any voter.
 pub(super) async fn inspect_all_for_restore(run: &mut Run) -> Result<(), RunError> {
-    inspect_with_plans(run).await?;
+    inspect_with_plans(run, BootWait::new(run.ssh_wait)).await?;
     continue_if_any_host_answers(run)
 }
 
@@ -47,33 +48,33 @@ pub(super) async fn inspect_all_planned(run: &mut Run) -> Result<(), RunError> {
 /// Collects the same state as [`inspect_all`], but needs no binary, and continues whatever hosts fail.
 pub(super) async fn inspect_for_diagnosis(run: &mut Run) {
     let names = central_host_names(run);
-    query_hosts(run, &names).await;
+    query_hosts(run, &names, BootWait::default()).await;
 }
 
 /// Connects to all hosts and collects the state that their plans need, if they have plans.
 pub(super) async fn inspect(run: &mut Run) {
-    query_hosts(run, &BTreeSet::new()).await;
+    query_hosts(run, &BTreeSet::new(), BootWait::default()).await;
     run.summary.hosts = run.hosts.len();
 }
 
 /// Creates the plans of all hosts, connects to them, and collects the state that the plans need.
 /// Until the architecture of a host is known, its plan assumes the architecture of this machine.
 /// If the assumption is right, one query is sufficient.
-async fn inspect_with_plans(run: &mut Run) -> Result<(), RunError> {
+async fn inspect_with_plans(run: &mut Run, wait: BootWait) -> Result<(), RunError> {
     let templates = run.spec.templates().map_err(|e| RunError::Refused(e.to_string()))?;
     if let Some(artifact) = run.local_artifact().await {
         run.hosts.iter_mut().for_each(|host| host.artifact = Some(artifact.clone()));
         host_plans::create_missing(run, &templates)?;
     }
     let names = central_host_names(run);
-    query_hosts(run, &names).await;
+    query_hosts(run, &names, wait).await;
     // Refuse unusable hosts before a binary is built or downloaded for them.
     if run.hosts.iter().any(|host| matches!(host.failure, Some(RunError::Refused(_)))) {
         run.check_hosts()?;
     }
     choose_binaries(run).await?;
     host_plans::create_missing(run, &templates)?;
-    query_hosts(run, &names).await;
+    query_hosts(run, &names, wait).await;
     run.summary.hosts = run.hosts.len();
     Ok(())
 }
@@ -87,7 +88,7 @@ fn central_host_names(run: &Run) -> BTreeSet<String> {
 
 /// Queries the hosts whose plan has changed since the last query. Also checks which of the DNS
 /// names in `names` each host cannot resolve.
-async fn query_hosts(run: &mut Run, names: &BTreeSet<String>) {
+async fn query_hosts(run: &mut Run, names: &BTreeSet<String>, wait: BootWait) {
     let observer = Arc::clone(&run.observer);
     let names: Arc<BTreeSet<String>> = Arc::new(names.clone());
     let task_user: Arc<str> = run.spec.options.task_user.as_str().into();
@@ -119,7 +120,12 @@ async fn query_hosts(run: &mut Run, names: &BTreeSet<String>) {
             etcd.extend_query(&host.spec, &mut query);
             remove_services::extend_query(host, &mut query);
             super::applied::extend_query(host, &mut query);
-            observe(host, check, &query, &observer, &auth).await
+            observe_when_booted(
+                host,
+                &query,
+                Login { check, observer: &observer, auth: &auth, wait },
+            )
+            .await
         })
     })
     .await;
@@ -143,7 +149,11 @@ pub(super) async fn start_sessions_with_local_binary(run: &mut Run) -> Option<Ar
     let starts = run.for_each_host(move |host| {
         let (observer, auth, binary) = (Arc::clone(&observer), auth.clone(), binary.clone());
         Box::pin(async move {
-            open_connection(host, check, &observer, &auth).await?;
+            open_connection(
+                host,
+                Login { check, observer: &observer, auth: &auth, wait: BootWait::default() },
+            )
+            .await?;
             let warnings = host.connection()?.target().session.warnings.clone();
             warnings
                 .into_iter()
@@ -221,31 +231,73 @@ fn slow_sudo_reporter(
     }
 }
 
-async fn open_connection(
-    host: &mut HostRun,
+/// What all connections of a run share.
+#[derive(Clone, Copy)]
+struct Login<'a> {
     check: bool,
-    observer: &Arc<dyn RunObserver>,
-    auth: &Auth,
-) -> Result<(), RunError> {
-    let text = "connecting".to_owned();
-    observer.on_event(RunEvent::Host { host: host.spec.name.clone(), text });
+    observer: &'a Arc<dyn RunObserver>,
+    auth: &'a Auth,
+    wait: BootWait,
+}
+
+async fn open_connection(host: &mut HostRun, login: Login<'_>) -> Result<(), RunError> {
+    let Login { check, observer, auth, wait } = login;
+    let report =
+        |text: String| observer.on_event(RunEvent::Host { host: host.spec.name.clone(), text });
+    report("connecting".to_owned());
     let mut target = host.spec.connection.clone().resolve().await?;
     target.record_keys(!check);
-    let connection = Connection::open(&target, auth).await?;
+    let connection = loop {
+        let error = match Connection::open(&target, auth).await {
+            Ok(connection) => break connection,
+            Err(error) => error,
+        };
+        let Some(pause) = wait.after_failed_login(&target, &error) else {
+            return Err(error.into());
+        };
+        report(format!("waiting for SSH: {}", RunError::from(error).without_host(&host.spec.name)));
+        tokio::time::sleep(pause).await;
+    };
     host.connection =
         Some(Arc::new(connection.on_slow_sudo(slow_sudo_reporter(&host.spec.name, observer))));
     Ok(())
 }
 
-async fn observe(
+/// Decisions about packages need the state after the first boot.
+async fn observe_when_booted(
     host: &mut HostRun,
-    check: bool,
     query: &StateQuery,
-    observer: &Arc<dyn RunObserver>,
-    auth: &Auth,
+    mut login: Login<'_>,
 ) -> Result<(), RunError> {
+    let (name, observer) = (host.spec.name.clone(), login.observer);
+    let notice =
+        |text: &str| observer.on_event(RunEvent::Notice { message: format!("{name}: {text}") });
+    let mut is_announced = false;
+    loop {
+        let result = observe(host, query, login).await;
+        match login.wait.after_inspection(host, &result) {
+            Next::Done => return result,
+            Next::GiveUp => {
+                notice(
+                    "continuing although cloud-init has not finished; see `cloud-init status --long` there",
+                );
+                return result;
+            }
+            Next::Wait(pause) => {
+                if !std::mem::replace(&mut is_announced, true) {
+                    notice("waiting for the end of its first boot");
+                }
+                tokio::time::sleep(pause).await;
+            }
+        }
+    }
+}
+
+async fn observe(host: &mut HostRun, query: &StateQuery, login: Login<'_>) -> Result<(), RunError> {
+    let observer = login.observer;
     if host.connection.is_none() {
-        open_connection(host, check, observer, auth).await?;
+        open_connection(host, login).await?;
+        host.connection.iter().for_each(Connection::share);
     }
     let report = |text: &str| {
         observer.on_event(RunEvent::Host { host: host.spec.name.clone(), text: text.to_owned() });

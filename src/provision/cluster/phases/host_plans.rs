@@ -2,7 +2,7 @@
 
 use crate::hostplan::{BinaryRef, PlanBuilder};
 use crate::run::{HostRun, Run, RunError};
-use crate::{Auth, HostPlanError, HostSpec};
+use crate::{Auth, HostPlanError, HostSpec, Service};
 use mesoform_artifact::Artifact;
 use mesoform_identity::Role;
 use mesoform_plan::{Plan, Step};
@@ -61,6 +61,9 @@ fn host_plan(
     let binary =
         BinaryRef { sha256: artifact.binary.sha256().to_owned(), size: artifact.binary.size() };
     let mut plan = with_plan_builder(run, templates, |builder| builder.host(&host.spec, &binary))?;
+    if host.spec.runs(Service::Master) {
+        plan.steps.push(with_plan_builder(run, templates, |builder| builder.offers(&binary))?);
+    }
     if !run.operator_dir.authority.has_key() {
         // Only the root CA can sign the CAs of masters. Without its key, leave them unchanged.
         plan.steps.retain(|step| !is_master_ca(step));

@@ -10,6 +10,7 @@ mod confirm;
 mod connect;
 mod copy;
 mod etcd;
+mod first_boot;
 mod formats;
 mod host_plans;
 mod host_reports;

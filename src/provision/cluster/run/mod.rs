@@ -63,6 +63,8 @@ pub struct Run {
     /// Remove services and voters that are not in the inventory.
     pub(crate) prune: bool,
     pub(crate) staging: Staging,
+    /// How long `up` waits for hosts that do not answer yet.
+    pub ssh_wait: Duration,
     /// Remove agents even if they have persistent volumes.
     pub(crate) deletes_volumes: bool,
     /// `down` deletes the certificates even if it keeps the data.
@@ -117,6 +119,7 @@ impl Run {
             ),
             prune: false,
             staging: Staging::default(),
+            ssh_wait: Duration::ZERO,
             deletes_volumes: false,
             deletes_certificates: false,
             allows_majority_loss: false,

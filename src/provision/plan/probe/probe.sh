@@ -87,7 +87,19 @@ listeners() {
   done
 }
 
+# A reboot passes these stages in this order: a child of cloud-init waits, logind schedules it, systemd has its job.
+is_booting() {
+  [ -d /run/cloud-init ] && [ ! -e /run/cloud-init/disabled ] || return 1
+  grep -qx cloud-init /proc/[0-9]*/comm && return
+  due=$(sed -n 's/^USEC=\(.*\)......$/\1/p' /run/systemd/shutdown/scheduled)
+  [ -n "$due" ] && [ "$((due - $(date +%s)))" -lt 600 ] && return
+  systemctl list-jobs --no-legend | grep -Eq ' (cloud-final.service|shutdown.target) '
+}
+
 mesoform_state() {
+  if [ ! -e /var/lib/mesoform/runs/last ] && is_booting; then
+    echo '@first-boot yes'
+  fi
   first cluster /etc/mesoform/cluster
   first lock /var/lib/mesoform/lock
   first last /var/lib/mesoform/runs/last

@@ -39,6 +39,7 @@ impl System {
             "ip" => facts.addresses.extend(address(record.rest)),
             "unresolved" => drop(facts.unresolved.insert(record.rest.to_owned())),
             "cluster" => facts.cluster = Some(cluster_identity(record.rest)),
+            "first-boot" => facts.is_in_first_boot = true,
             "lock" => facts.lock = serde_json::from_str(record.rest).ok(),
             "last" => {
                 facts.last_run = Some(LastRun { id: record.rest.to_owned(), outcome: None });
