@@ -71,6 +71,24 @@ pub enum AgentState {
     Unreachable,
 }
 
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct JoinedAgentList {
+    pub agents: Vec<JoinedAgent>,
+}
+
+/// An agent that has joined with the lasting token, and was not in the inventory.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct JoinedAgent {
+    pub host: String,
+    pub address: std::net::IpAddr,
+    /// A public key of its sshd, as in `known_hosts`.
+    pub host_key: Option<String>,
+    /// It is connected, or has persistent volumes. Otherwise its machine may be gone for good.
+    pub is_expected: bool,
+}
+
 /// Why an agent cannot start a kind of task.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

@@ -143,7 +143,7 @@ pub struct ReceiverStatus {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct PastEvent {
     pub timestamp: Timestamp,
-    /// `deployment`, `change`, `failure` or `problem`.
+    /// `deployment`, `change`, `failure`, `problem` or `join`.
     pub kind: String,
     /// The first 50 of the apps that it concerns.
     pub apps: Vec<String>,

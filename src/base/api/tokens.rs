@@ -15,6 +15,18 @@ pub enum Access {
     Kv,
     /// Only pushes to the autoscaler.
     Demand,
+    /// No route: only lets agents join. This is the token with the name `@join`.
+    Join,
+}
+
+/// The name of the token in lasting user data. No other token can have it.
+pub const JOIN_TOKEN: &str = "@join";
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct JoinTokenRequest {
+    /// The fingerprint of the cluster's CA. The token ends when that CA is replaced.
+    pub ca: String,
 }
 
 /// The client, and what it may do.

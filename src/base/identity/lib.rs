@@ -41,10 +41,12 @@ pub use grant::{
 };
 pub use identity::{ClientCertificates, Identity};
 pub use joining::{
-    APP_SECRET, CREDENTIALS, ETCD_KEY, JOIN_PATH, JoinClaims, JoinRateLimiter, JoinRefusal,
-    JoinRequest, JoinResponse, JoinServer, JoinedHost, MAX_JOIN_REQUEST, MasterGroup,
-    REGISTRY_CONFIG, SECRETS_KEY, TokenUse, TokenVerifier, UsedTokens, VerifiedJoin,
-    is_secret_allowed,
+    AGENT_ROLES, APP_SECRET, CREDENTIALS, ETCD_KEY, JOIN_PATH, JoinClaims, JoinOffers,
+    JoinRateLimiter, JoinRefusal, JoinRequest, JoinResponse, JoinServer, JoinedHost,
+    LASTING_BINARY_PATH, LASTING_JOIN_PATH, LastingRefusal, LastingRequest, LastingTicket,
+    MAX_JOIN_REQUEST, MasterGroup, OFFERS_FILE, Offer, OfferedHost, REGISTRY_CONFIG, SECRETS_KEY,
+    TokenUse, TokenVerifier, UsedTokens, VerifiedJoin, is_name_of_new_host, is_secret_allowed,
+    placeholder_for,
 };
 pub use key_request::KeyRequest;
 pub use master_ca::MasterCa;

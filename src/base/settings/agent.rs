@@ -77,6 +77,15 @@ pub struct PrivacySettings {
     pub trusted_networks: Vec<IpNet>,
     /// The ports of the cluster's services, which no task may close. The agent adds those of sshd.
     pub spared_ports: Vec<u16>,
+    /// The metadata services that tasks cannot reach if the host has [`Self::LASTING_USER_DATA`]. `None`: those of the
+    /// known providers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub metadata_addresses: Option<Vec<std::net::IpAddr>>,
+}
+
+impl PrivacySettings {
+    /// The file with the cluster's CA that lasting user data writes. It shows that the metadata service has a token.
+    pub const LASTING_USER_DATA: &str = "/etc/mesoform-join/ca.crt";
 }
 
 /// `agent.yml`.

@@ -2,8 +2,11 @@
 //! certificates and credentials that must not be in user data. Afterwards the host is in the same
 //! state as after `up`.
 
+mod lasting;
 #[cfg(test)]
 mod tests;
+
+pub use lasting::JoiningAgent;
 
 use crate::plan_changes::{make_changes, pending_changes};
 use crate::session::{HeldLock, chains};
@@ -106,11 +109,7 @@ impl JoiningHost {
         {
             return Ok(None);
         }
-        let keys = self.load_or_create_keys()?;
-        let mut requests = BTreeMap::new();
-        for (role, key) in &keys {
-            requests.insert(*role, KeyRequest::renew(&Secret::new(key.clone()))?.csr_pem);
-        }
+        let requests = signing_requests(self.load_or_create_keys()?)?;
         // The token is valid for the name in the certificates.
         let planned_name =
             || certificates(&self.plan).next().map_or(&self.plan.host, |first| first.host);
@@ -213,33 +212,14 @@ impl JoiningHost {
         names
     }
 
-    /// One key for each certificate of the plan. New keys are stored before the request is sent: if
-    /// the answer is lost, the token is accepted again only with the same keys.
+    /// One key for each certificate of the plan.
     fn load_or_create_keys(&self) -> Result<BTreeMap<Role, String>> {
-        let path = self.state.at_root(Path::new(paths::JOIN_KEYS_FILE));
-        let stored = self.host.tree.text(Path::new(paths::JOIN_KEYS_FILE), MAX_FILE)?;
-        let malformed = |error: serde_json::Error| ApplyError::io("read", &path)(error.into());
-        let mut keys: BTreeMap<Role, String> = stored
-            .as_deref()
-            .map(serde_json::from_str)
-            .transpose()
-            .map_err(malformed)?
-            .unwrap_or_default();
-        let mut has_new_keys = false;
-        for certificate in certificates(&self.plan) {
-            let role: Role = certificate.role.parse()?;
-            if let Entry::Vacant(entry) = keys.entry(role) {
-                entry.insert(KeyRequest::generate()?.key_pem.expose().to_owned());
-                has_new_keys = true;
-            }
-        }
-        if has_new_keys {
-            self.state.prepare()?;
-            let text = serde_json::to_string(&keys)
-                .map_err(|error| ApplyError::io("write", &path)(error.into()))?;
-            write_file(&path, &text, 0o600)?;
-        }
-        Ok(keys)
+        let roles = certificates(&self.plan).map(|certificate| certificate.role.parse());
+        load_or_create_keys(
+            &self.host,
+            &self.state,
+            &roles.collect::<std::result::Result<Vec<Role>, _>>()?,
+        )
     }
 
     /// Returns the secrets in `answer`, after its certificates were checked.
@@ -275,6 +255,43 @@ impl JoiningHost {
         }
         Ok(())
     }
+}
+
+/// New keys are stored before the request is sent: if the answer is lost, the request is accepted again only with the
+/// same keys.
+fn load_or_create_keys(
+    host: &Host,
+    state: &StateDir,
+    roles: &[Role],
+) -> Result<BTreeMap<Role, String>> {
+    let path = state.at_root(Path::new(paths::JOIN_KEYS_FILE));
+    let stored = host.tree.text(Path::new(paths::JOIN_KEYS_FILE), MAX_FILE)?;
+    let malformed = |error: serde_json::Error| ApplyError::io("read", &path)(error.into());
+    let mut keys: BTreeMap<Role, String> = stored
+        .as_deref()
+        .map(serde_json::from_str)
+        .transpose()
+        .map_err(malformed)?
+        .unwrap_or_default();
+    let mut has_new_keys = false;
+    for role in roles {
+        if let Entry::Vacant(entry) = keys.entry(*role) {
+            entry.insert(KeyRequest::generate()?.key_pem.expose().to_owned());
+            has_new_keys = true;
+        }
+    }
+    if has_new_keys {
+        state.prepare()?;
+        let text = serde_json::to_string(&keys)
+            .map_err(|error| ApplyError::io("write", &path)(error.into()))?;
+        write_file(&path, &text, 0o600)?;
+    }
+    Ok(keys)
+}
+
+fn signing_requests(keys: BTreeMap<Role, String>) -> Result<BTreeMap<Role, String>> {
+    let request = |(role, key)| Ok((role, KeyRequest::renew(&Secret::new(key))?.csr_pem));
+    keys.into_iter().map(request).collect()
 }
 
 /// A certificate step of the plan.

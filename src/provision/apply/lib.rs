@@ -22,6 +22,7 @@
 mod accounts;
 mod commands;
 mod documents;
+mod engine_api;
 mod error;
 mod failures;
 mod host;
@@ -50,10 +51,11 @@ pub use commands::{
     ChildOutput, ChildProcess, CommandLine, CommandResult, CommandRunner, SystemCommands,
 };
 pub use documents::DocumentExecutor;
+pub use engine_api::describe_containers;
 pub use error::{ApplyError, Result};
 pub use host::Host;
 pub use job::job;
-pub use join::JoiningHost;
+pub use join::{JoiningAgent, JoiningHost};
 pub use local::apply_local;
 pub use machine::{Machine, UnitCommand, UnitStatus};
 pub use package_runner::{PackageRunner, PackageStep};

@@ -171,6 +171,9 @@ pub struct Health {
     pub public_apps: Option<String>,
     #[serde(skip)]
     pub lacks_safeguards: bool,
+    /// The framework id of the leading scheduler, which is new in an empty quorum, and the number of its apps.
+    #[serde(skip)]
+    pub stored_apps: Option<(String, usize)>,
     /// See [`Self::name_cluster`].
     #[serde(skip)]
     pub inventories: Vec<String>,
@@ -245,6 +248,8 @@ impl Health {
             }
         }
         let views = Views::of(reports);
+        health.stored_apps =
+            views.leading_scheduler().and_then(|it| it.framework_id.clone().zip(it.apps));
         health.check_quorum(spec, &views);
         health.check_full_voter_disks(&views);
         health.check_competing_quorums(&views);

@@ -64,8 +64,8 @@ pub use service::{Service, UnknownService};
 pub use signing::{certificate_grants, sign_request};
 pub use spec::{
     ArtifactUrl, Auth, BalancerOptions, ClusterSpec, ContainerOptions, DnsOptions, EtcdFiles,
-    EtcdSpec, ExtraUnit, Extras, FormerRoles, HostSpec, JoinUrl, NewHost, Options, OverlayOptions,
-    Ports, RegistryConfig, SecretsFolder, SpecError, SpecErrors, Timing, check_keys, has_masters,
-    has_member, ignored_settings, inventory_folder, new_host_lines, resolve, resolve_hosts,
-    resolve_login, resolve_path,
+    EtcdSpec, ExtraUnit, Extras, FormerRoles, HostSpec, JoinOptions, JoinUrl, NewHost, Options,
+    OverlayOptions, Ports, RegistryConfig, SecretsFolder, SpecError, SpecErrors, Timing,
+    UnlistedAgents, check_keys, has_masters, has_member, ignored_settings, inventory_folder,
+    joined_agent_lines, new_host_lines, resolve, resolve_hosts, resolve_login, resolve_path,
 };

@@ -7,6 +7,7 @@
 
 mod audit;
 mod demand;
+mod join_token;
 mod list;
 mod protect;
 mod read_only;
@@ -16,6 +17,7 @@ mod routes;
 mod store;
 
 pub use audit::{AUTHOR, AuditedCall};
+pub use join_token::JoinTokenStore;
 pub use protect::protect;
 pub use read_only::{OPERATOR_PATHS, hide_secrets};
 pub use remote::{RemoteVerifier, verification_route};

@@ -41,6 +41,8 @@ pub(crate) enum TokenError {
         "a prefix needs the access `kv` or `demand`, has 1 to {MAX_PREFIX_BYTES} bytes, and does not begin with `/`"
     )]
     InvalidPrefix,
+    #[error("only `mesoform render --lasting` creates the token with which agents join")]
+    JoinAccess,
     #[error("a token `{0}` exists; choose another name, or first run `mesoform token revoke {0}`")]
     Exists(String),
     #[error("there is no token {0:?}; `mesoform token list` shows the names")]
@@ -57,6 +59,9 @@ pub(crate) enum TokenError {
 
 pub(crate) fn generate(new: NewToken, now: Timestamp) -> Result<CreatedToken, TokenError> {
     let NewToken { name, access, prefix, expires } = new;
+    if access == Access::Join {
+        return Err(TokenError::JoinAccess);
+    }
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-@".contains(c);
     let begins_well = name.starts_with(|c: char| c.is_ascii_alphanumeric());
     if !begins_well || name.len() > MAX_NAME_LENGTH || !name.chars().all(is_allowed) {

@@ -48,6 +48,7 @@ async fn serve(State(verifier): State<Verifier>, mut request: Request, next: Nex
                         refuse(request, message).await
                     }
                 }
+                Access::Join => refuse(request, "this token only lets agents join").await,
                 Access::Kv => {
                     let message = "this token opens only the key-value store, at /v1/kv/ on the port of a scheduler";
                     refuse(request, message).await

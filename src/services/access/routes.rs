@@ -6,13 +6,13 @@ use crate::store::TokenStore;
 use axum::extract::{Path, Request, State};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{delete, get};
+use axum::routing::{delete, get, put};
 use axum::{Extension, Json, Router};
 use bytes::Bytes;
 use http::{StatusCode, header};
 use mesoform_api::Route as _;
-use mesoform_api::routes::{ListTokens, RevokeToken, ShowSession};
-use mesoform_api::tokens::{NewToken, Session, TokenInfo, TokenList};
+use mesoform_api::routes::{EnsureJoinToken, ListTokens, RevokeToken, ShowSession};
+use mesoform_api::tokens::{JoinTokenRequest, NewToken, Session, TokenInfo, TokenList};
 use mesoform_http::{Access, Caller, error_response};
 use mesoform_identity::Role;
 use std::sync::Arc;
@@ -22,6 +22,7 @@ pub fn token_routes(store: Arc<TokenStore>) -> Router {
     Router::new()
         .route(ListTokens::PATH, get(list).post(create))
         .route(RevokeToken::PATH, delete(revoke))
+        .route(EnsureJoinToken::PATH, put(ensure_join_token))
         .route_layer(from_fn(require_operator))
         .route(ShowSession::PATH, get(session))
         .with_state(store)
@@ -64,6 +65,14 @@ async fn create(State(store): State<Arc<TokenStore>>, body: Bytes) -> Result<Res
     Ok((StatusCode::CREATED, headers, Json(created)).into_response())
 }
 
+async fn ensure_join_token(
+    State(store): State<Arc<TokenStore>>,
+    Json(request): Json<JoinTokenRequest>,
+) -> Result<Response, TokenError> {
+    let token = store.join_token().ensure(&request.ca).await?;
+    Ok(([(header::CACHE_CONTROL, "no-store")], Json(token)).into_response())
+}
+
 async fn revoke(
     State(store): State<Arc<TokenStore>>,
     Path(name): Path<String>,
@@ -77,6 +86,7 @@ impl IntoResponse for TokenError {
             Self::InvalidName(_)
             | Self::ReservedName(_)
             | Self::InvalidPrefix
+            | Self::JoinAccess
             | Self::AlreadyExpired(_) => StatusCode::UNPROCESSABLE_ENTITY,
             Self::Exists(_) | Self::TooMany => StatusCode::CONFLICT,
             Self::Unknown(_) => StatusCode::NOT_FOUND,

@@ -1,7 +1,8 @@
+use crate::join_token::JoinTokenStore;
 use crate::list::{TokenError, TokenList, generate};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
-use mesoform_api::tokens::{CreatedToken, NewToken, TokenInfo};
+use mesoform_api::tokens::{CreatedToken, JOIN_TOKEN, NewToken, TokenInfo};
 use mesoform_coordination::{CasResult, Coordination, CoordinationError, Entry};
 use mesoform_http::{Purpose, TokenDigest, TokenHolder, TokenVerifier};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -41,7 +42,12 @@ impl TokenStore {
     }
 
     pub(crate) async fn list(&self) -> Result<Vec<TokenInfo>, TokenError> {
-        Ok(self.read().await?.infos())
+        let for_joining = self.join_token().info().await?;
+        Ok(for_joining.into_iter().chain(self.read().await?.infos()).collect())
+    }
+
+    pub(crate) fn join_token(&self) -> JoinTokenStore {
+        JoinTokenStore(self.coordination.clone())
     }
 
     pub(crate) async fn create(&self, new: NewToken) -> Result<CreatedToken, TokenError> {
@@ -51,6 +57,9 @@ impl TokenStore {
     }
 
     pub(crate) async fn revoke(&self, name: &str) -> Result<TokenInfo, TokenError> {
+        if name.eq_ignore_ascii_case(JOIN_TOKEN) {
+            return self.join_token().revoke().await;
+        }
         let mut revoked = None;
         self.change(|tokens| {
             // If the response to an attempt was lost, the next attempt finds the token removed.

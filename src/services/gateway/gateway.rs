@@ -10,6 +10,7 @@ use mesoform_api::tasks::TaskRow;
 use mesoform_api::{Page, Route as _};
 use mesoform_coordination::Coordination;
 use mesoform_identity::{Identity, Peer, Role};
+use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -74,6 +75,20 @@ impl Gateway {
     /// The query is invalid, or no master answers.
     pub async fn tasks(&self, query: &str) -> Result<Page<TaskRow>, ApiError> {
         self.masters.get_json(&format!("{}?{query}", ListTasks::PATH)).await
+    }
+
+    /// Reads `target`, a path with a query, from the leading master.
+    /// # Errors
+    /// No master answers, or it refuses.
+    pub async fn ask_master<T: DeserializeOwned>(&self, target: &str) -> Result<T, ApiError> {
+        self.masters.get_json(target).await
+    }
+
+    /// The same from the leading scheduler.
+    /// # Errors
+    /// No scheduler answers, or it refuses.
+    pub async fn ask_scheduler<T: DeserializeOwned>(&self, target: &str) -> Result<T, ApiError> {
+        self.schedulers.get_json(target).await
     }
 
     /// The names of the drained hosts; `None` if no scheduler answers quickly.

@@ -9,11 +9,11 @@ use axum::body::to_bytes;
 use axum::extract::{Path, RawQuery, Request, State};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
+use axum::routing::{delete, get};
 use axum::{Json, Router};
 use http::{HeaderValue, StatusCode, header};
 use mesoform_api::Route as _;
-use mesoform_api::routes::ListReservations;
+use mesoform_api::routes::{ForgetJoinedAgent, ListJoinedAgents, ListReservations};
 use mesoform_api::routes::{ListAgents, ListFrameworks, ListTasks, ShowAgent, ShowTask};
 use mesoform_api::routes::{ListUsage, ShowHealth, WatchChanges};
 use mesoform_http::Caller;
@@ -38,9 +38,11 @@ impl Gateway {
             ShowTask::PATH,
             ListFrameworks::PATH,
             ListReservations::PATH,
+            ListJoinedAgents::PATH,
         ] {
             views = views.route(path, get(relay_to_master));
         }
+        let views = views.route(ForgetJoinedAgent::PATH, delete(relay_to_master));
         let routes = self.common_routes().merge(views.with_state(self.clone()));
         self.restrict(routes).merge(mesoform_ui::router(StartPage::Apps))
     }

@@ -101,7 +101,7 @@ async fn serve(
 fn authorize(caller: &Caller, key: &str) -> Result<(), KvError> {
     match caller {
         Caller::Token(holder) => match (holder.access, &holder.prefix) {
-            (Access::Read | Access::Demand, _) => Err(KvError::NoAccess),
+            (Access::Read | Access::Demand | Access::Join, _) => Err(KvError::NoAccess),
             (_, Some(prefix)) if !key.starts_with(prefix) => {
                 Err(KvError::OutsidePrefix(prefix.clone()))
             }

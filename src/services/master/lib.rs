@@ -16,6 +16,7 @@ mod enrolment;
 mod error;
 mod former_leader;
 mod internal_api;
+mod joined_agents;
 mod leader_lookup;
 mod leader_loop;
 mod libmesos;

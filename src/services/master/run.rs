@@ -1,6 +1,7 @@
 use crate::consensus::{Candidate, Consensus, Quorum};
 use crate::core::Limits;
 use crate::enrolment::{self, EnrolmentServer, JoinFiles, QuorumTokenStore};
+use crate::joined_agents::JoinedAgents;
 use crate::leader_lookup::LeaderLookup;
 use crate::leader_loop::LeaderLoop;
 use crate::{MasterError, agents_api, api, internal_api, libmesos, notify, overlay, zookeeper};
@@ -147,6 +148,8 @@ async fn serve<C: Consensus>(
     let tokens = TokenStore::new(coordination.clone());
     let public_routes = api::router(lookup.clone()).merge(token_routes(tokens.clone()));
     let public_routes = public_routes.merge(api::lists::router(lookup.clone(), gateway));
+    let joined = JoinedAgents { quorum: coordination.clone(), gateway: gateway.clone() };
+    let public_routes = public_routes.merge(joined.clone().routes());
     let (public, public_routes) = protect(http_servers.public, public_routes, tokens.clone());
     // Outside of `protect`, since the audit log leaves out the calls of frameworks.
     let libmesos_routes = libmesos::router(settings.frameworks.libmesos.as_ref(), lookup.clone());
@@ -171,7 +174,9 @@ async fn serve<C: Consensus>(
         async {
             if let Some(enrolment) = http_servers.enrolment {
                 let tokens = QuorumTokenStore(coordination.clone());
-                enrolment.serve(tokens, JoinFiles::from_settings(settings), service.clone()).await;
+                let files = JoinFiles::from_settings(settings);
+                let enrolment = enrolment.with_lasting_token(joined, files.clone());
+                enrolment.serve(tokens, files, service.clone()).await;
             }
         },
     );

@@ -104,6 +104,7 @@ fn expression(expression: &Expression) -> Vec<u8> {
         Expression::OriginalPort => ("ct", vec![register(1), number(2, 12), attribute(3, &[0])]),
         Expression::Direction => ("ct", vec![register(1), number(2, 1)]),
         Expression::Status => ("ct", vec![register(1), number(2, 2)]),
+        Expression::TopCgroup => ("socket", vec![number(1, 3), register(2), number(3, 1)]),
         Expression::Value(value) => ("immediate", vec![register(1), data(2, value)]),
         Expression::Mask(mask) => {
             let (length, xor) = (number(3, mask.len() as u32), data(5, &vec![0; mask.len()]));

@@ -63,6 +63,8 @@ pub enum Expression {
     Direction,
     /// Loads the status bits of the connection, in the host's byte order.
     Status,
+    /// Loads the id of the top-level cgroup of the packet's socket, in the host's byte order. Needs Linux 5.13.
+    TopCgroup,
     /// Loads a constant.
     Value(Vec<u8>),
     Mask(Vec<u8>),

@@ -413,6 +413,12 @@ routes! {
     CreateToken: POST "/mesoform/tokens", Operator, tokens::NewToken => 201 Json tokens::CreatedToken;
     /// Revokes a token.
     RevokeToken: DELETE "/mesoform/tokens/{name}", Operator, () => 200 Json tokens::TokenInfo;
+    /// The token for lasting user data. It is created if there is none.
+    EnsureJoinToken: PUT "/mesoform/join-token", Operator, tokens::JoinTokenRequest => 200 Json tokens::CreatedToken;
+    /// The agents that have joined with it and were not in the inventory, until a day after their loss.
+    ListJoinedAgents: GET "/mesoform/joined-agents", Read, () => 200 Json agents::JoinedAgentList;
+    /// Takes an agent from that list, so that commands no longer log in to its host.
+    ForgetJoinedAgent: DELETE "/mesoform/joined-agents/{host}", Full, () => 200 Json agents::JoinedAgentList;
 }
 
 impl RouteId {

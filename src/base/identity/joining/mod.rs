@@ -5,6 +5,8 @@
 //! certificate alone, so it holds no secret with which tokens could be forged.
 
 mod claims;
+mod lasting;
+mod offers;
 mod rate_limit;
 mod refusal;
 mod secrets;
@@ -15,6 +17,12 @@ mod used_tokens;
 mod verify;
 
 pub use claims::{JoinClaims, JoinServer};
+pub use lasting::{
+    LASTING_BINARY_PATH, LASTING_JOIN_PATH, LastingRefusal, LastingRequest, LastingTicket,
+};
+pub use offers::{
+    AGENT_ROLES, JoinOffers, OFFERS_FILE, Offer, OfferedHost, is_name_of_new_host, placeholder_for,
+};
 pub use rate_limit::{JoinRateLimiter, MAX_JOIN_REQUEST};
 pub use refusal::JoinRefusal;
 pub use secrets::{

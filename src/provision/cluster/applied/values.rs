@@ -72,7 +72,7 @@ fn contents(spec: &ClusterSpec, operator_dir: &OperatorDir) -> Vec<(String, Stri
     );
     let secrets = spec.secrets.iter().flat_map(|folder| &folder.files);
     all.extend(secrets.map(|(name, value)| (format!("{SECRET}{name}"), value.expose().to_owned())));
-    for host in &spec.hosts {
+    for host in spec.hosts.iter().filter(|host| !host.has_joined) {
         let files = String::from_iter(host.extras.files.iter().flat_map(serde_json::to_string));
         let units = String::from_iter(
             host.extras.units.iter().map(|it| format!("{} {} {}", it.name, it.enabled, it.content)),

@@ -11,6 +11,7 @@ mod extras;
 pub(crate) mod frameworks;
 mod layout;
 mod needrestart;
+mod offers;
 mod overlay;
 mod removal;
 mod renewal;

@@ -167,6 +167,7 @@ impl HostContext<'_> {
             feed: self.feed(Service::Agent),
             trusted_networks: self.spec.options.privacy.trusted_networks.clone(),
             spared_ports: own.collect(),
+            metadata_addresses: self.spec.options.joining.metadata_addresses.clone(),
         }
     }
 

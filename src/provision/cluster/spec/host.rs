@@ -33,6 +33,8 @@ pub struct HostSpec {
     pub extras: Extras,
     /// Merged into the host's `#cloud-config`.
     pub extra_cloud_config: Option<Value>,
+    /// The host is not in the inventory, but has joined with the lasting token.
+    pub has_joined: bool,
     /// How to connect to the host.
     pub connection: TargetOptions,
 }

@@ -33,6 +33,7 @@ pub(super) fn spec(
         extras,
         extra_cloud_config: extra_cloud_config(host, spec_errors),
         services,
+        has_joined: super::joining::has_joined(host),
         connection: target_options,
     }
 }

@@ -16,6 +16,7 @@ mod frameworks;
 mod host;
 mod host_variables;
 mod join_url;
+mod joining;
 mod keys;
 mod list_items;
 mod new_host;
@@ -41,6 +42,7 @@ pub use etcd::{EtcdFiles, EtcdSpec};
 pub use extras::{ExtraUnit, Extras};
 pub use host::HostSpec;
 pub use join_url::JoinUrl;
+pub use joining::{JoinOptions, UnlistedAgents, joined_agent_lines};
 pub use keys::check_keys;
 pub use new_host::{NewHost, has_masters, has_member, new_host_lines};
 pub use notes::ignored_settings;
@@ -61,11 +63,12 @@ use std::path::PathBuf;
 #[derive(Debug, Clone)]
 pub struct ClusterSpec {
     pub name: String,
-    /// All hosts with a role, in the order of the inventory.
+    /// All hosts with a role, in the order of the inventory, and then the agents that have joined by themselves.
     pub hosts: Vec<HostSpec>,
     /// The hosts that mesoform's first release chose for voters and schedulers, if this release
     /// chooses other hosts for the same inventory.
     pub former_roles: Option<FormerRoles>,
+    pub unlisted_agents: UnlistedAgents,
     pub options: Options,
     /// An external etcd instead of the quorum (the bundled key-value store). If set, no host runs a
     /// voter (a server of the quorum).

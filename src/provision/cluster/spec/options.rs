@@ -1,6 +1,6 @@
 use super::{
-    ArtifactUrl, BalancerOptions, ContainerOptions, DnsOptions, JoinUrl, OverlayOptions,
-    PrivacyOptions,
+    ArtifactUrl, BalancerOptions, ContainerOptions, DnsOptions, JoinOptions, JoinUrl,
+    OverlayOptions, PrivacyOptions,
 };
 use crate::Service;
 use mesoform_settings::Scheme;
@@ -42,6 +42,8 @@ pub struct Options {
     pub balancer: BalancerOptions,
     pub overlay: OverlayOptions,
     pub privacy: PrivacyOptions,
+    #[serde(skip_serializing_if = "JoinOptions::is_default")]
+    pub joining: JoinOptions,
 }
 
 /// The default user of tasks, created by `up` on agents.
@@ -157,6 +159,7 @@ impl Default for Options {
             balancer: BalancerOptions::default(),
             overlay: OverlayOptions::default(),
             privacy: PrivacyOptions::default(),
+            joining: JoinOptions::default(),
         }
     }
 }

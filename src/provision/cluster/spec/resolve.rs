@@ -1,5 +1,6 @@
 //! Validates an inventory, and describes its cluster.
 
+use super::joining::{self, UnlistedAgents};
 use super::notes::find_ignored_settings;
 use super::paths::{inventory_folder, resolve_path};
 use super::reader::Reader;
@@ -26,8 +27,12 @@ pub fn resolve(inventory: &Inventory) -> Result<ClusterSpec, SpecErrors> {
     let mut spec_errors = SpecErrors::default();
     let mut roles = Roles::of(inventory, &mut spec_errors);
     roles.without_voters = inventory.hosts().any(|host| host.var(ENDPOINTS).is_some());
+    // Even if the inventory gives all agents further roles, the lasting token gives none.
+    let services = |host| {
+        if joining::has_joined(host) { [Service::Agent].into() } else { roles.services(host) }
+    };
     let mut members: Vec<(&Host, BTreeSet<Service>)> =
-        inventory.hosts().map(|h| (h, roles.services(h))).filter(|(_, s)| !s.is_empty()).collect();
+        inventory.hosts().map(|h| (h, services(h))).filter(|(_, s)| !s.is_empty()).collect();
     let cluster_hosts: Vec<&Host> = members.iter().map(|(host, _)| *host).collect();
     variables::report_unknown(&cluster_hosts, &mut spec_errors);
     spec_errors.extend(cluster_hosts.iter().flat_map(|host| host.template_errors()));
@@ -39,7 +44,8 @@ pub fn resolve(inventory: &Inventory) -> Result<ClusterSpec, SpecErrors> {
     discovery::check_balancer_ports(&members, &options, &mut reader);
     let name = name(inventory, &cluster_hosts, &mut spec_errors);
     let etcd = etcd(inventory, &cluster_hosts, &name, &mut spec_errors);
-    let hosts = hosts(inventory, members, roles.has_shared_voter_group(), &mut spec_errors);
+    let mut hosts = hosts(inventory, members, roles.has_shared_voter_group(), &mut spec_errors);
+    let unlisted_agents = UnlistedAgents::take_from(&mut hosts, inventory);
     check_addresses(inventory, &hosts, &mut spec_errors);
     let state_dir = inventory_folder(inventory).join(".mesoform").join(&name);
     let templates = templates(&cluster_hosts, &inventory_folder(inventory), &mut spec_errors);
@@ -52,6 +58,7 @@ pub fn resolve(inventory: &Inventory) -> Result<ClusterSpec, SpecErrors> {
         shared: super::shared::SharedInventory::of(inventory, &hosts),
         name,
         hosts,
+        unlisted_agents,
         former_roles: FormerRoles::of(inventory, &roles),
         options,
         etcd,
@@ -99,6 +106,7 @@ fn without_services<'a>(
     spec_errors.into_result(ClusterSpec {
         name,
         hosts,
+        unlisted_agents: UnlistedAgents::default(),
         former_roles: None,
         shared: Default::default(),
         options: Options::default(),

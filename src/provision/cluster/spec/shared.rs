@@ -71,7 +71,8 @@ pub struct SharedHost {
 
 impl SharedInventory {
     pub(super) fn of(inventory: &Inventory, hosts: &[HostSpec]) -> Self {
-        let members = || hosts.iter().filter_map(|spec| Some((spec, inventory.host(&spec.name)?)));
+        let listed = || hosts.iter().filter(|host| !host.has_joined);
+        let members = || listed().filter_map(|spec| Some((spec, inventory.host(&spec.name)?)));
         let is_apart =
             |service| hosts.iter().any(|it| it.runs(service) != it.runs(Service::Master));
         let groups = [

@@ -66,6 +66,7 @@ const KNOWN_VARIABLES: &[&str] = &[
     "host_key_checking",
     "host_ports",
     "http",
+    "join_from",
     "join_url",
     "leadership_ttl_ms",
     "libmesos_credentials",
@@ -74,6 +75,7 @@ const KNOWN_VARIABLES: &[&str] = &[
     "master_enrolment_port",
     "master_port",
     "mem",
+    "metadata_addresses",
     "metal_metadata_url",
     "metal_metro",
     "metal_os",
@@ -170,6 +172,7 @@ pub(super) fn options(hosts: &[&Host], spec_errors: &mut SpecErrors) -> Options 
     options.libmesos_port = super::frameworks::port(&mut reader, &options);
     options.overlay = overlay::read(&mut reader);
     options.privacy = super::privacy::read(&mut reader);
+    options.joining = super::JoinOptions::read(&mut reader);
     options.task_swap = reader.switch("mesoform_task_swap");
     options
 }

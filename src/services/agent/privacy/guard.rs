@@ -3,6 +3,7 @@
 use super::encryption;
 use super::hosts::Hosts;
 use super::listeners::Listeners;
+use super::metadata::MetadataFilter;
 use super::rules::{self, Closed};
 use super::tasks::Tasks;
 use crate::core::TaskKey;
@@ -73,6 +74,7 @@ struct State {
     hosts: Hosts,
     central_hosts: BTreeMap<String, BTreeSet<IpAddr>>,
     listeners: Listeners,
+    metadata: Option<MetadataFilter>,
     feed_outage: Option<(Duration, String)>,
     /// Stays open, since it protects the table.
     kernel: Option<Connection>,
@@ -89,6 +91,7 @@ impl Guard {
             let stored = disk::read(&path).inspect_err(|error| tracing::warn!("{error}"));
             let stored: PrivacyFile = stored.ok().flatten().unwrap_or_default();
             Arc::new(Mutex::new(State {
+                metadata: MetadataFilter::of(&settings),
                 settings,
                 path,
                 tasks: Tasks::new(stored.tasks.clone()),
@@ -119,6 +122,7 @@ impl Guard {
         if self.state.is_some() {
             encryption::wait(&task)?;
         }
+        self.lock().map_or(Ok(()), |mut state| state.close_metadata())?;
         self.close_if_private(task);
         Ok(())
     }
@@ -163,7 +167,9 @@ impl Guard {
         tasks.add_ports(listeners.of(tasks.private_in_host_network()));
         let outage = feed_outage.take().map_or(Duration::ZERO, |(time, _)| time + update.elapsed);
         *feed_outage = update.feed_error.map(|error| (outage, error));
-        self.report(state.enforce());
+        let cure = "the host needs nftables with the family inet";
+        let open_metadata = state.close_metadata().err().map(|cause| problem(cause, cure));
+        self.report(state.enforce().or(open_metadata));
         self.status.send_modify(|status| status.ports = state.tasks.ports_to_close());
         state.save();
         std::mem::take(&mut state.has_repaired)
@@ -186,6 +192,12 @@ fn problem(cause: impl AsRef<str>, cure: &str) -> Problem {
 }
 
 impl State {
+    fn close_metadata(&mut self) -> Result<(), String> {
+        self.metadata.as_mut().map_or(Ok(()), MetadataFilter::enforce).map_err(|error| {
+            format!("tasks could read the token in this host's user data, since the kernel refuses the rules against that ({error})")
+        })
+    }
+
     /// Returns the problem for the operator, if there is one.
     fn enforce(&mut self) -> Option<Problem> {
         let (ports, containers) = self.tasks.private_endpoints();

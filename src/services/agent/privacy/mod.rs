@@ -7,6 +7,7 @@ mod encryption;
 mod guard;
 mod hosts;
 mod listeners;
+mod metadata;
 mod rules;
 mod tasks;
 #[cfg(test)]
@@ -126,7 +127,7 @@ pub async fn tear_down(settings: AgentSettings) -> Result<(), AgentError> {
         Feed::leave(&privacy.feed, Role::Agent).await;
     }
     crate::launcher::stop_all_tasks().await;
-    [rules::TABLE, crate::services::TABLE].into_iter().try_for_each(|table| {
+    [rules::TABLE, metadata::TABLE, crate::services::TABLE].into_iter().try_for_each(|table| {
         let removed = Connection::open().map_or(Ok(()), |kernel| kernel.remove(table));
         removed.map_err(|error| AgentError::Filter { table, error })
     })

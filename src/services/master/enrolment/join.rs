@@ -8,11 +8,13 @@ use axum::{Json, Router};
 use http::StatusCode;
 use jiff::Timestamp;
 use mesoform_identity::{
-    CREDENTIALS, ETCD_KEY, JOIN_PATH, JoinRateLimiter, JoinRefusal, JoinRequest, JoinResponse,
-    JoinServer, MasterCa, REGISTRY_CONFIG, Role, TokenVerifier, VerifiedJoin, is_secret_allowed,
+    ApprovedRequest, CREDENTIALS, ETCD_KEY, JOIN_PATH, JoinRateLimiter, JoinRefusal, JoinRequest,
+    JoinResponse, JoinServer, LastingRefusal, MasterCa, REGISTRY_CONFIG, Role, TokenVerifier,
+    VerifiedJoin, is_secret_allowed,
 };
 use mesoform_settings::{MasterSettings, PkiPaths};
-use std::net::SocketAddr;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
@@ -43,6 +45,20 @@ impl JoinFiles {
         Self { credentials: Some(credentials.to_owned()), ..Self::default() }
     }
 
+    /// The files with these names, if a host with these roles may have them.
+    pub(super) fn read_all<'a>(
+        &self,
+        names: impl IntoIterator<Item = &'a String>,
+        roles: &[Role],
+    ) -> Result<BTreeMap<String, String>, JoinError> {
+        let read_one = |name: &String| {
+            let path = self.path(name).filter(|_| is_secret_allowed(name, roles));
+            let path = path.ok_or_else(|| JoinError::Secret(name.chars().take(64).collect()))?;
+            Ok((name.clone(), read(path)?))
+        };
+        names.into_iter().map(read_one).collect()
+    }
+
     fn path(&self, name: &str) -> Option<&Path> {
         match name {
             CREDENTIALS => self.credentials.as_deref(),
@@ -55,9 +71,20 @@ impl JoinFiles {
 
 /// Why a host cannot join.
 #[derive(Debug, Error)]
-enum JoinError {
+pub(super) enum JoinError {
     #[error(transparent)]
     Refused(#[from] JoinRefusal),
+    #[error(transparent)]
+    Lasting(#[from] LastingRefusal),
+    #[error("too many requests from this address; try again in a minute")]
+    TooManyRequests,
+    #[error("the body is not a valid join request")]
+    Malformed,
+    #[error(
+        "this master has only the binary for {}; an agent needs a master of its architecture, or `mesoform up`",
+        std::env::consts::ARCH
+    )]
+    Architecture,
     #[error("this host may not get the secret file {0:?}")]
     Secret(String),
     #[error(
@@ -71,9 +98,10 @@ enum JoinError {
 impl JoinError {
     fn status(&self) -> StatusCode {
         match self {
-            Self::Refused(JoinRefusal::Request(_) | JoinRefusal::NoRequests) => {
+            Self::Refused(JoinRefusal::Request(_) | JoinRefusal::NoRequests) | Self::Malformed => {
                 StatusCode::BAD_REQUEST
             }
+            Self::TooManyRequests => StatusCode::TOO_MANY_REQUESTS,
             Self::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
             _ => StatusCode::FORBIDDEN,
         }
@@ -116,9 +144,9 @@ impl<T: TokenStore> JoinHandler<T> {
         let handler = Arc::clone(self);
         let (verified_join, response) = run_blocking(move || handler.check(&request, now)).await?;
         self.token_store.mark_used(&verified_join, now).await?;
-        let (handler, host) = (Arc::clone(self), verified_join.host.clone());
-        let response = run_blocking(move || handler.sign(&verified_join, response, now)).await?;
-        Ok((host, response))
+        let (issuer, VerifiedJoin { host, approved, .. }) = (self.issuer.clone(), verified_join);
+        let chains = run_blocking(move || sign(&issuer, &approved, now)).await?;
+        Ok((host, JoinResponse { chains, ..response }))
     }
 
     /// Checks the request. Returns a response with the secret files, but without certificates.
@@ -138,38 +166,29 @@ impl<T: TokenStore> JoinHandler<T> {
         {
             return Err(JoinError::Master);
         }
-        let mut response = JoinResponse::default();
-        for name in &request.secrets {
-            let path = self
-                .files
-                .path(name)
-                .filter(|_| is_secret_allowed(name, &verified_join.claims.roles));
-            let path = path.ok_or_else(|| JoinError::Secret(name.chars().take(64).collect()))?;
-            response.secrets.insert(name.clone(), read(path)?);
-        }
-        Ok((verified_join, response))
+        let secrets = self.files.read_all(&request.secrets, &verified_join.claims.roles)?;
+        Ok((verified_join, JoinResponse { secrets, ..JoinResponse::default() }))
     }
+}
 
-    /// Adds the certificates to the response.
-    fn sign(
-        &self,
-        verified_join: &VerifiedJoin,
-        mut response: JoinResponse,
-        now: Timestamp,
-    ) -> Result<JoinResponse, JoinError> {
-        let authority = MasterCa::load(&self.issuer).map_err(unavailable)?;
-        // An expired CA is reported as `Unavailable`, so that the host tries another master.
-        if authority.expires_at() <= now {
-            return Err(JoinError::Unavailable(format!(
-                "this master's own CA expired on {}",
-                authority.expires_at()
-            )));
-        }
-        for (role, approved) in &verified_join.approved {
-            response.chains.insert(*role, authority.sign(approved, now).map_err(unavailable)?);
-        }
-        Ok(response)
+/// Signs the certificates with the master's own CA.
+pub(super) fn sign(
+    issuer: &PkiPaths,
+    approved: &BTreeMap<Role, ApprovedRequest>,
+    now: Timestamp,
+) -> Result<BTreeMap<Role, String>, JoinError> {
+    let authority = MasterCa::load(issuer).map_err(unavailable)?;
+    // An expired CA is reported as `Unavailable`, so that the host tries another master.
+    if authority.expires_at() <= now {
+        return Err(unavailable(format!(
+            "this master's own CA expired on {}",
+            authority.expires_at()
+        )));
     }
+    let sign_one = |(role, request): (&Role, _)| {
+        Ok((*role, authority.sign(request, now).map_err(unavailable)?))
+    };
+    approved.iter().map(sign_one).collect()
 }
 
 async fn join<T: TokenStore>(
@@ -177,39 +196,37 @@ async fn join<T: TokenStore>(
     ConnectInfo(from): ConnectInfo<SocketAddr>,
     body: Bytes,
 ) -> Response {
-    let refuse = |status, message: String| {
-        // Above the rate limit, any client can cause this message at any rate, so log it at debug level.
-        match status {
-            StatusCode::TOO_MANY_REQUESTS => {
-                tracing::debug!(peer = %from, "rejected a join request: {message}")
-            }
-            _ => tracing::warn!(peer = %from, "rejected a join request: {message}"),
-        }
-        text(status, message)
+    let joined = async {
+        check_rate(&handler.limiter, from.ip())?;
+        // The parser's error is not shown, since it could contain a part of the token.
+        handler.join_host(serde_json::from_slice(&body).map_err(|_| JoinError::Malformed)?).await
     };
-    let allowed = {
-        let mut limiter = handler.limiter.lock().unwrap_or_else(PoisonError::into_inner);
-        limiter.allow(from.ip(), Instant::now())
-    };
-    if !allowed {
-        let message = "too many requests from this address; try again in a minute".to_owned();
-        return refuse(StatusCode::TOO_MANY_REQUESTS, message);
-    }
-    // The parser's error is not shown, since it could contain a part of the token.
-    let Ok(request) = serde_json::from_slice::<JoinRequest>(&body) else {
-        return refuse(StatusCode::BAD_REQUEST, "the body is not a valid join request".to_owned());
-    };
-    match handler.join_host(request).await {
+    match joined.await {
         Ok((host, response)) => {
             tracing::info!(peer = %from, ?host, "a host has joined");
             Json(response).into_response()
         }
-        Err(error) => refuse(error.status(), error.to_string()),
+        Err(error) => refuse(from, &error),
     }
 }
 
+pub(super) fn check_rate(limiter: &Mutex<JoinRateLimiter>, from: IpAddr) -> Result<(), JoinError> {
+    let mut limiter = limiter.lock().unwrap_or_else(PoisonError::into_inner);
+    limiter.allow(from, Instant::now()).then_some(()).ok_or(JoinError::TooManyRequests)
+}
+
+pub(super) fn refuse(from: SocketAddr, error: &JoinError) -> Response {
+    // Above the rate limit, any client can cause this message at any rate, so log it at debug level.
+    if matches!(error, JoinError::TooManyRequests) {
+        tracing::debug!(peer = %from, "rejected a join request: {error}");
+    } else {
+        tracing::warn!(peer = %from, "rejected a join request: {error}");
+    }
+    text(error.status(), error.to_string())
+}
+
 /// Runs `work` on a blocking thread, since it reads files or signs certificates.
-async fn run_blocking<T: Send + 'static>(
+pub(super) async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, JoinError> + Send + 'static,
 ) -> Result<T, JoinError> {
     let result = tokio::task::spawn_blocking(work).await;
@@ -218,11 +235,11 @@ async fn run_blocking<T: Send + 'static>(
     })
 }
 
-fn read(path: &Path) -> Result<String, JoinError> {
+pub(super) fn read(path: &Path) -> Result<String, JoinError> {
     let text = std::fs::read_to_string(path);
     text.map_err(|error| JoinError::Unavailable(format!("{}: {error}", path.display())))
 }
 
-fn unavailable(error: impl std::fmt::Display) -> JoinError {
+pub(super) fn unavailable(error: impl std::fmt::Display) -> JoinError {
     JoinError::Unavailable(error.to_string())
 }

@@ -4,15 +4,17 @@
 //! store) is unavailable, since it only depends on the client's current certificate;
 //! [`mesoform_identity::approve_renewal`] decides what may be signed.
 //!
-//! Hosts join with a token instead of a certificate (`join`). Used tokens are stored in the quorum,
+//! Hosts join with a token instead of a certificate (`join`, `lasting`). Used tokens are stored in the quorum,
 //! so hosts can only join while it is available.
 
 mod join;
+mod lasting;
 #[cfg(test)]
 mod tests;
 mod token_store;
 
 use crate::MasterError;
+use crate::joined_agents::JoinedAgents;
 use crate::response::text;
 use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
@@ -22,10 +24,11 @@ use http::StatusCode;
 use jiff::Timestamp;
 pub use join::JoinFiles;
 use join::JoinHandler;
+use lasting::LastingJoin;
 use mesoform_http::{HttpServer, Limits, PeerCertificate};
 use mesoform_identity::{
-    CertInfo, Identity, JOIN_PATH, MasterCa, RENEW_PATH, RateLimiter, RenewRequest, RenewResponse,
-    RenewalRefusal, Role, approve_renewal,
+    CertInfo, Identity, JOIN_PATH, LASTING_BINARY_PATH, LASTING_JOIN_PATH, MasterCa, RENEW_PATH,
+    RateLimiter, RenewRequest, RenewResponse, RenewalRefusal, Role, approve_renewal,
 };
 use mesoform_settings::{PkiPaths, RenewalSettings};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -49,6 +52,7 @@ const MAX_SERVICES: usize = 1 << 16;
 pub struct EnrolmentServer {
     server: HttpServer,
     issuer: Arc<CertificateIssuer>,
+    lasting_routes: Router,
 }
 
 /// Signs certificates.
@@ -73,7 +77,7 @@ impl EnrolmentServer {
             settings.listen,
             identity,
             &Role::RENEWABLE,
-            &[JOIN_PATH],
+            &[JOIN_PATH, LASTING_BINARY_PATH, LASTING_JOIN_PATH],
         )
         .await?;
         let limits = Limits {
@@ -85,7 +89,16 @@ impl EnrolmentServer {
         let limiter = Mutex::new(RateLimiter::new(RENEWAL_BURST, RENEWAL_INTERVAL, MAX_SERVICES));
         let issuer =
             CertificateIssuer { ca: settings.issuer.clone(), identity: identity.clone(), limiter };
-        Ok(Self { server: server.with_limits(limits), issuer: Arc::new(issuer) })
+        Ok(Self {
+            server: server.with_limits(limits),
+            issuer: Arc::new(issuer),
+            lasting_routes: Router::new(),
+        })
+    }
+
+    /// Also accepts the lasting token.
+    pub fn with_lasting_token(self, agents: JoinedAgents, files: JoinFiles) -> Self {
+        Self { lasting_routes: LastingJoin::routes(agents, files, self.issuer.ca.clone()), ..self }
     }
 
     #[cfg(test)]
@@ -103,7 +116,9 @@ impl EnrolmentServer {
     ) {
         let handler = JoinHandler::new(token_store, files, self.issuer.ca.clone());
         let router = Router::new().route(RENEW_PATH, post(renew)).with_state(self.issuer);
-        self.server.serve(router.merge(handler.routes()), shutdown).await;
+        self.server
+            .serve(router.merge(handler.routes()).merge(self.lasting_routes), shutdown)
+            .await;
     }
 }
 

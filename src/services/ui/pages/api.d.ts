@@ -1,7 +1,7 @@
 // The answers of the routes below /mesoform/. A test of mesoform-api writes this file.
 
 declare namespace Api {
-  type Access = "read" | "full" | "kv" | "demand";
+  type Access = "read" | "full" | "kv" | "demand" | "join";
   type Action = "create" | "update" | "scale" | "remove" | "none" | "unknown";
   type AddressList = {
     apps: Record<string, Addresses>;
@@ -493,6 +493,15 @@ declare namespace Api {
     items: Array<JobRow>;
   };
   type JobState = "starting" | "running" | "unreachable" | "retrying" | "stopping" | "succeeded" | "failed" | "timed-out" | "lost" | "killed" | "unknown" | "new" | "disabled" | "waiting" | "queued";
+  type JoinedAgent = {
+    host: string;
+    address: string;
+    host_key: string | null;
+    is_expected: boolean;
+  };
+  type JoinedAgentList = {
+    agents: Array<JoinedAgent>;
+  };
   type KeptBecause = "unknown" | "ready" | "starting";
   type KindOfProblem = "cluster" | "outage" | "host" | "memory" | "memory-kill" | "clock" | "certificate" | "voter" | "master" | "scheduler" | "agent" | "balancer" | "dns" | "agent-report" | "balancer-report" | "dns-report" | "restarted" | "repaired" | "obstacle" | "checks" | "unreplaced" | "live-restore" | "kernel" | "kernel-file" | "disk-space" | "disk-inodes" | "disk-speed" | "overlay-service" | "tunnel" | "tunnel-filter" | "tunnel-mtu" | "tunnel-plain" | "overlay" | "dns-filter" | "service-addresses" | "store" | "app" | "responses" | "spread" | "exposure" | "job" | "backup" | "backup-gap" | "old-copy" | "import" | "verification" | "missing-objects" | "unsaved-volume" | "unsaved-path" | "unsaved-by-dump" | "receiver" | "test" | "unknown";
   type Leader = {

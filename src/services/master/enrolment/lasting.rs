@@ -1,0 +1,140 @@
+//! Gives an agent with the lasting token all that it needs: the binary, its plan, certificates and secret files.
+
+use super::join::{
+    JoinError, JoinFiles, check_rate, read, refuse, run_blocking, sign, unavailable,
+};
+use crate::joined_agents::{JoinedAgents, Member};
+use axum::body::{Body, Bytes};
+use axum::extract::{ConnectInfo, RawQuery, State};
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::post;
+use axum::{Json, Router};
+use http::header::CONTENT_LENGTH;
+use jiff::Timestamp;
+use mesoform_access::JoinTokenStore;
+use mesoform_identity::{
+    AGENT_ROLES, JoinOffers, JoinRateLimiter, JoinResponse, LASTING_BINARY_PATH, LASTING_JOIN_PATH,
+    LastingRefusal, LastingRequest, LastingTicket, OFFERS_FILE, Root,
+};
+use mesoform_settings::PkiPaths;
+use serde::de::DeserializeOwned;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Mutex};
+use tokio_util::io::ReaderStream;
+
+const CHUNK_BYTES: usize = 256 << 10;
+/// That of an RSA key with 4,096 bits has 724.
+const MAX_HOST_KEY_BYTES: usize = 800;
+
+pub struct LastingJoin {
+    agents: JoinedAgents,
+    files: JoinFiles,
+    issuer: PkiPaths,
+    limiter: Mutex<JoinRateLimiter>,
+}
+
+impl LastingJoin {
+    pub fn routes(agents: JoinedAgents, files: JoinFiles, issuer: PkiPaths) -> Router {
+        Router::new()
+            .route(LASTING_BINARY_PATH, post(send_binary))
+            .route(LASTING_JOIN_PATH, post(join))
+            .with_state(Arc::new(Self { agents, files, issuer, limiter: Mutex::default() }))
+    }
+
+    /// The offers, if the token and the address are admitted. The files are read each time, so `up` needs no restart.
+    async fn offers_for(&self, token: &str, from: IpAddr) -> Result<JoinOffers, JoinError> {
+        let ca_file = self.issuer.ca.clone();
+        let (offers, roots) = run_blocking(move || {
+            let file = ca_file.with_file_name(OFFERS_FILE);
+            if !file.exists() {
+                return Err(LastingRefusal::SwitchedOff.into());
+            }
+            let offers: JoinOffers = serde_json::from_str(&read(&file)?).map_err(unavailable)?;
+            Ok((offers, Root::all(&read(&ca_file)?)))
+        })
+        .await?;
+        let [root] = &roots[..] else {
+            return Err(unavailable(
+                "the cluster's CA is being replaced; finish `mesoform rotate`",
+            ));
+        };
+        offers.check_address(from)?;
+        let tokens = JoinTokenStore(self.agents.quorum.clone());
+        if !tokens.is_valid(token, &root.fingerprint).await.map_err(unavailable)? {
+            return Err(LastingRefusal::InvalidToken.into());
+        }
+        Ok(offers)
+    }
+
+    async fn binary(&self, from: IpAddr, arch: &str, body: &[u8]) -> Result<Response, JoinError> {
+        check_rate(&self.limiter, from)?;
+        let ticket: LastingTicket = parse(body)?;
+        let offers = self.offers_for(&ticket.token, from).await?;
+        if arch != std::env::consts::ARCH {
+            return Err(JoinError::Architecture);
+        }
+        let file = tokio::fs::File::open(&offers.binary).await.map_err(unavailable)?;
+        let size = file.metadata().await.map_err(unavailable)?.len();
+        let body = Body::from_stream(ReaderStream::with_capacity(file, CHUNK_BYTES));
+        Ok(([(CONTENT_LENGTH, size)], body).into_response())
+    }
+
+    async fn join(&self, from: IpAddr, body: &[u8]) -> Result<JoinResponse, JoinError> {
+        check_rate(&self.limiter, from)?;
+        let request: LastingRequest = parse(body)?;
+        let offers = self.offers_for(&request.token, from).await?;
+        if request.address != from {
+            return Err(LastingRefusal::Translated { own: request.address, from }.into());
+        }
+        let offer = offers.for_machine(&request.name, from)?;
+        let (approved, keys) = request.approve(&offer)?;
+        let member = Member {
+            address: from,
+            keys,
+            host_key: request.host_key.filter(|key| is_host_key(key)),
+            joined_at: Timestamp::now(),
+            is_in_inventory: offer.is_in_inventory,
+        };
+        self.agents.admit(&offer.host, member).await.map_err(|it| unavailable(it.message))??;
+        tracing::info!(peer = %from, host = offer.host, "an agent joins with the lasting token");
+        let (files, issuer) = (self.files.clone(), self.issuer.clone());
+        run_blocking(move || {
+            let secrets = files.read_all(&offer.secrets, &AGENT_ROLES)?;
+            let chains = sign(&issuer, &approved, Timestamp::now())?;
+            Ok(JoinResponse { chains, secrets, plan: Some(offer.plan) })
+        })
+        .await
+    }
+}
+
+/// The type and the Base64 of a key, and nothing else: operators put it into a line of `known_hosts`.
+fn is_host_key(text: &str) -> bool {
+    let is_word =
+        |word: &str| word.chars().all(|c| c.is_ascii_alphanumeric() || "+/=-".contains(c));
+    text.len() <= MAX_HOST_KEY_BYTES
+        && text.split_once(' ').is_some_and(|(kind, key)| is_word(kind) && is_word(key))
+}
+
+/// The parser's error is not shown, since it could contain a part of the token.
+fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, JoinError> {
+    serde_json::from_slice(body).map_err(|_| JoinError::Malformed)
+}
+
+async fn send_binary(
+    State(handler): State<Arc<LastingJoin>>,
+    ConnectInfo(from): ConnectInfo<SocketAddr>,
+    RawQuery(arch): RawQuery,
+    body: Bytes,
+) -> Response {
+    let sent = handler.binary(from.ip().to_canonical(), &arch.unwrap_or_default(), &body).await;
+    sent.unwrap_or_else(|error| refuse(from, &error))
+}
+
+async fn join(
+    State(handler): State<Arc<LastingJoin>>,
+    ConnectInfo(from): ConnectInfo<SocketAddr>,
+    body: Bytes,
+) -> Response {
+    let joined = handler.join(from.ip().to_canonical(), &body).await;
+    joined.map_or_else(|error| refuse(from, &error), |answer| Json(answer).into_response())
+}

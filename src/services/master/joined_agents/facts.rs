@@ -1,0 +1,69 @@
+//! Asks the leaders which agents are alive, and which have volumes.
+
+use super::members::AgentFacts;
+use jiff::Timestamp;
+use mesoform_api::Route as _;
+use mesoform_api::agents::{AgentList, AgentRow, AgentState};
+use mesoform_api::routes::{ListAgents, ListReservations, ListVolumes, ShowStatus};
+use mesoform_api::status::MasterStatus;
+use mesoform_api::volumes::{Reservations, VolumeList, VolumeState};
+use mesoform_gateway::{ApiError, Gateway};
+
+const PAGE_SIZE: usize = 1000;
+/// The label with which the scheduler marks its volumes.
+const APP_LABEL: &str = "marathon_app_id";
+
+pub async fn collect(gateway: &Gateway) -> Result<AgentFacts, ApiError> {
+    let (agents, with_volumes) = tokio::try_join!(agents(gateway), hosts_with_volumes(gateway))?;
+    let with_volumes = with_volumes.iter().map(|host| host.to_ascii_lowercase()).collect();
+    let mut facts = AgentFacts { with_volumes, ..AgentFacts::default() };
+    for agent in agents {
+        let host = agent.host.to_ascii_lowercase();
+        if agent.state == AgentState::Active {
+            facts.connected.insert(host.clone());
+        }
+        if agent.state != AgentState::Unreachable {
+            facts.alive.insert(host);
+        } else if let Some(since) = agent.unreachable_since {
+            facts
+                .lost_at
+                .extend(Timestamp::from_millisecond((since * 1000.0) as i64).map(|at| (host, at)));
+        }
+    }
+    Ok(facts)
+}
+
+async fn agents(gateway: &Gateway) -> Result<Vec<AgentRow>, ApiError> {
+    let mut all = Vec::new();
+    loop {
+        let (path, offset) = (ListAgents::PATH, all.len());
+        let target = format!("{path}?without_drained=true&limit={PAGE_SIZE}&offset={offset}");
+        all.extend(gateway.ask_master::<AgentList>(&target).await?.page.items);
+        if all.len() < offset + PAGE_SIZE {
+            return Ok(all);
+        }
+    }
+}
+
+/// The scheduler has records of its own volumes. Those of other frameworks are only known to the master that has seen
+/// their agent, so after an election each lost agent may have some.
+async fn hosts_with_volumes(gateway: &Gateway) -> Result<Vec<String>, ApiError> {
+    let VolumeList { volumes } = gateway.ask_scheduler(ListVolumes::PATH).await?;
+    let kept = volumes
+        .into_iter()
+        .filter(|it| !matches!(it.state, VolumeState::Missing | VolumeState::Deleting));
+    let mut hosts = Vec::from_iter(kept.map(|volume| volume.host));
+
+    let Reservations(reservations) = gateway.ask_master(ListReservations::PATH).await?;
+    for agent in reservations.agents {
+        if agent.reserved.volumes().any(|volume| volume.label(APP_LABEL).is_none()) {
+            hosts.push(agent.hostname);
+        }
+    }
+    if !reservations.unknown_hosts.is_empty()
+        && gateway.ask_master::<MasterStatus>(ShowStatus::PATH).await?.frameworks.len() > 1
+    {
+        hosts.extend(reservations.unknown_hosts);
+    }
+    Ok(hosts)
+}
