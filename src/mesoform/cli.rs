@@ -246,7 +246,14 @@ pub enum Command {
     PassOn(PassOnArgs),
     /// Get the certificates of this host with its token (used by a unit at the first boot)
     #[command(hide = true)]
-    Join,
+    Join {
+        /// With lasting user data: HOST:PORT of the master that has sent this binary
+        #[arg(long)]
+        master: Option<String>,
+    },
+    /// Print the addresses and ports of some containers on this host (used by `doctor` over SSH)
+    #[command(hide = true)]
+    Containers,
     /// Print the state of this host's services as JSON (used by `status` over SSH)
     #[command(hide = true)]
     Report(ReportArgs),
@@ -350,6 +357,9 @@ pub struct UpArgs {
     /// Delete machines of a cloud provider that failed, and create new ones
     #[arg(long)]
     pub replace_failed: bool,
+    /// Wait until new hosts accept the login, for this many seconds
+    #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "300", value_parser = clap::value_parser!(u64).range(0..=86_400))]
+    pub wait_for_ssh: Option<u64>,
     /// Seconds to wait until the cluster is ready
     #[arg(long, value_name = "SECONDS", default_value_t = 120, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub timeout: u64,

@@ -21,6 +21,10 @@ pub struct RenderArgs {
     /// or master,agent for machines with both roles
     #[arg(long, value_enum, value_name = "ROLE", value_delimiter = ',', conflicts_with_all = ["host", "no_token", "enrol_at"])]
     pub role: Vec<NewHostRole>,
+    /// Render one small document for any number of agents, which join through the masters of a running cluster. It stays
+    /// the same, and valid, until its token is revoked. Needs mesoform_join_from
+    #[arg(long, conflicts_with_all = ["host", "role", "no_token", "enrol_at", "token_ttl", "coreos", "units", "plan"])]
+    pub lasting: bool,
     /// With --role: number of machines that may join with the document. Masters wait until all have joined
     #[arg(long, value_name = "N", default_value_t = 1, requires = "role", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub count: u32,

@@ -80,6 +80,9 @@ async fn destroy(args: DownArgs) -> anyhow::Result<Exit> {
         false => machines.to_run_error(error),
     };
     machines.fleet.delete_all(&machines.found, &devices).await.map_err(to_run_error)?;
+    if selected.is_none() {
+        super::lost_apps::forget(&spec.state_dir);
+    }
     let hosts: Vec<&str> = devices.iter().map(|device| device.labels.host.as_str()).collect();
     match output.output {
         OutputFormat::Json => render::json_line(&json!({
@@ -117,9 +120,9 @@ fn add_unreachable_hint(error: anyhow::Error) -> anyhow::Error {
 /// Asks for confirmation unless `yes` is set.
 async fn remove(args: &DownArgs, yes: bool) -> anyhow::Result<Exit> {
     let observer = render::observer(args.output);
-    let scope = Scope::of(&args.hosts, &*observer).await?;
+    let scope = crate::commands::joined_agents::scope(&args.hosts, &*observer).await?;
     super::find_cluster::announce_change_of(&scope.spec);
-    let cluster = scope.spec.name.clone();
+    let (cluster, folder) = (scope.spec.name.clone(), scope.spec.state_dir.clone());
     let etcd_data = scope.spec.etcd.as_ref().map(EtcdLeftover::of);
     // With `--limit`, other agents may remain, and instances are moved to them first. Draining
     // needs a run without the limit. Without `--limit`, `agents` is empty.
@@ -145,6 +148,9 @@ async fn remove(args: &DownArgs, yes: bool) -> anyhow::Result<Exit> {
         down(run, args.keep_data, &confirm_removal, Box::pin(move_instances)).await
     };
     let summary = until_interrupted(&mut run, remove).await?;
+    if selected.is_none() && !args.keep_data {
+        super::lost_apps::forget(&folder);
+    }
     // Undrain the removed hosts, so that they can run instances if they join the cluster again.
     if let Some(drain_run) = &mut drain_run
         && let Err(error) = undrain(drain_run, &agents).await

@@ -33,7 +33,7 @@ const RESERVATIONS_TIMEOUT: Duration = Duration::from_secs(5);
 pub async fn run(mut args: DrainArgs) -> anyhow::Result<Exit> {
     find_inventory(&mut args.hosts.inventory)?;
     let observer = render::observer(args.output);
-    let scope = Scope::of(&args.hosts, &*observer).await?;
+    let scope = crate::commands::joined_agents::scope(&args.hosts, &*observer).await?;
     if args.check {
         drop(observer);
         return print_preview(&args, &preview(&args, scope).await?);
@@ -158,7 +158,7 @@ pub fn by_framework(tasks: &[ForeignTasks]) -> String {
 pub async fn run_undrain(mut args: UndrainArgs) -> anyhow::Result<Exit> {
     find_inventory(&mut args.hosts.inventory)?;
     let observer = render::observer(args.output);
-    let scope = Scope::of(&args.hosts, &*observer).await?;
+    let scope = crate::commands::joined_agents::scope(&args.hosts, &*observer).await?;
     announce_change_of(&scope.spec);
     let settings = RunSettings::new(OperatorDirUse::MayBeMissing);
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?;

@@ -28,8 +28,10 @@ mod init;
 mod inventory;
 mod job;
 mod join;
+mod joined_agents;
 mod local;
 mod logs;
+mod lost_apps;
 mod majority;
 mod pass_on;
 mod pipe;
@@ -65,7 +67,7 @@ use crate::exit::Exit;
 use anyhow::Context as _;
 
 pub fn run(cli: Cli) -> anyhow::Result<Exit> {
-    spec::login::install_prompt();
+    spec::login::prepare_connections();
     match cli.command {
         Command::Up(args) if args.hosts.inventory.is_empty() => {
             if !args.check && !args.diff && args.hosts.limit.is_none() {
@@ -123,7 +125,9 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         Command::Restore(args) => run_async(restore::run(args)),
         Command::Voter(args) => run_async(voter::run(args)),
         Command::PassOn(args) => pass_on::run(args),
-        Command::Join => run_async(join::run()),
+        Command::Join { master: None } => run_async(join::run()),
+        Command::Join { master: Some(master) } => run_async(join::lasting::run(master)),
+        Command::Containers => doctor::print_containers(),
         Command::Certificates(args) => run_async(certificates::run(args)),
         Command::Report(args) => run_async(report::run(args)),
         Command::Drained(args) => run_async(drain::run_drained(args)),

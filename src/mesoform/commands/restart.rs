@@ -2,7 +2,6 @@ use super::confirm::{Confirmation, confirm};
 use super::find_cluster::{self, FoundCluster};
 use super::local;
 use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
-use super::spec::Scope;
 use super::spec::load::NO_INVENTORY;
 use crate::cli::RestartArgs;
 use crate::exit::{CommandError, Exit};
@@ -43,8 +42,8 @@ pub async fn run(mut args: RestartArgs) -> anyhow::Result<Exit> {
         return local::restart(&data_dir, &args).await;
     }
     let observer = render::observer(args.output);
-    let scope = Scope::of(&args.hosts, &*observer).await?;
-    let cluster = scope.spec.name.clone();
+    let scope = crate::commands::joined_agents::scope(&args.hosts, &*observer).await?;
+    let (cluster, folder) = (scope.spec.name.clone(), scope.spec.state_dir.clone());
     let settings = RunSettings::new(OperatorDirUse::MustExist).with_timeout(args.timeout);
     let run = scope.run(&args.hosts, observer.clone(), settings)?;
     let mut run = run.with_majority_loss(args.majority.allow_majority_loss);
@@ -63,7 +62,11 @@ pub async fn run(mut args: RestartArgs) -> anyhow::Result<Exit> {
         until_interrupted(&mut run, force).await?
     } else {
         let confirm_change = async |lost: &AllVoterDataLost| {
-            args.yes || confirm(empty_quorum_confirmation(&cluster, lost)).await
+            let is_confirmed = args.yes || confirm(empty_quorum_confirmation(&cluster, lost)).await;
+            if is_confirmed {
+                super::lost_apps::forget(&folder);
+            }
+            is_confirmed
         };
         until_interrupted(&mut run, async |run| restart(run, args.service, &confirm_change).await)
             .await?
@@ -77,6 +80,7 @@ pub async fn run(mut args: RestartArgs) -> anyhow::Result<Exit> {
     });
     let duration = seconds(summary.millis());
     let text = if args.accept_quorum {
+        super::lost_apps::forget(&folder);
         format!("{} accepted the quorum ({duration})\n", count(summary.changed, "agent"))
     } else {
         let hosts = count(summary.hosts.saturating_sub(summary.unreachable.len()), "host");

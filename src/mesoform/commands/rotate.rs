@@ -16,10 +16,12 @@ use anyhow::{Context as _, ensure};
 use mesoform_api::Route as _;
 use mesoform_api::backups::BACKUP_SECRET;
 use mesoform_api::risks::{OpenRisks, Risk, RiskKind};
-use mesoform_api::routes::{ListSecrets, ListTokens, RevokeToken};
-use mesoform_api::tokens::{Access, TokenInfo};
+use mesoform_api::routes::{ForgetJoinedAgent, ListSecrets, ListTokens, RevokeToken};
+use mesoform_api::tokens::{Access, JOIN_TOKEN, TokenInfo};
 use mesoform_cluster::HealthProblem;
-use mesoform_cluster::{ClusterSpec, OperatorDir, Rotation, RotationStage, RunSummary, up};
+use mesoform_cluster::{
+    ClusterSpec, HostSpec, OperatorDir, Rotation, RotationStage, RunSummary, up,
+};
 use serde_json::json;
 use std::time::{Duration, Instant};
 
@@ -36,7 +38,13 @@ pub async fn run(args: RotateArgs) -> anyhow::Result<Exit> {
             "--limit: all hosts need the new keys; --without names those that are off".into()
         )
     );
-    let scope = Scope::of(&args.hosts, &*render::plain_observer(args.output)).await?;
+    let mut scope =
+        crate::commands::joined_agents::scope(&args.hosts, &*render::plain_observer(args.output))
+            .await?;
+    // A thief of the lasting token could answer the login, and would then get the new keys.
+    let is_expelled = |host: &mut HostSpec| host.has_joined && args.without.contains(&host.name);
+    let expelled =
+        Vec::from_iter(scope.spec.hosts.extract_if(.., is_expelled).map(|host| host.name));
     let (spec, dir) = (&scope.spec, &scope.spec.state_dir);
     announce_change_of(spec);
     ensure!(
@@ -52,6 +60,9 @@ pub async fn run(args: RotateArgs) -> anyhow::Result<Exit> {
         Some(rotation) => rotation,
         None => steps.begin().await?,
     };
+    for host in &expelled {
+        steps.client().await?.ask(ForgetJoinedAgent.at(&[host])).await.context(UNFINISHED)?;
+    }
     let (summary, revoked) = tokio::select! {
         biased;
         _ = tokio::signal::ctrl_c() => return Err(CommandError::Interrupted(format!("interrupted; {UNFINISHED}")).into()),
@@ -95,7 +106,7 @@ impl Steps<'_> {
 
     async fn begin(&self) -> anyhow::Result<Rotation> {
         let (spec, (kept, revoked)) = (&self.scope.spec, self.tokens().await?);
-        let lines = vec![
+        let mut lines = vec![
             REMOVE_SSH_KEY.to_owned(),
             "This replaces the CA, all certificates and the admin password. Apps keep running."
                 .to_owned(),
@@ -105,6 +116,14 @@ impl Steps<'_> {
                 list(&kept)
             ),
         ];
+        let joined = spec.hosts.iter().filter(|host| host.has_joined);
+        let joined = Vec::from_iter(joined.map(|host| format!("{} ({})", host.name, host.address)));
+        if !joined.is_empty() {
+            lines.push(format!(
+                "These agents have joined with the token {JOIN_TOKEN}, and get new keys unless --without names them: {}.",
+                joined.join(", ")
+            ));
+        }
         if self.args.yes {
             lines.iter().for_each(|line| note(line));
         } else {
@@ -201,6 +220,10 @@ pub async fn split_tokens(
     client: &ApiClient,
     names: &[String],
 ) -> anyhow::Result<(Vec<TokenInfo>, Vec<TokenInfo>)> {
+    ensure!(
+        names.iter().all(|name| !name.eq_ignore_ascii_case(JOIN_TOKEN)),
+        "--keep-token: {JOIN_TOKEN} ends with the cluster's CA; render the user data again afterwards"
+    );
     let all = client.ask(ListTokens.call()).await?.tokens;
     let unknown = Vec::from_iter(
         names.iter().filter(|name| all.iter().all(|it| !it.name.eq_ignore_ascii_case(name))),
@@ -295,6 +318,11 @@ fn remaining(spec: &ClusterSpec, summary: &RunSummary, options: &str) -> Vec<Str
         "Replace backup.key and the bucket's keys: run `mesoform backup schedule` with a new path and a new --backup-key.".to_owned(),
         "Change the secrets that were already read, or could be; `mesoform secret list` names all.".to_owned(),
     ]);
+    if !spec.options.joining.networks.is_empty() {
+        steps.push(format!(
+            "Give new agents new user data: `mesoform render --cloud-config --lasting{options}`."
+        ));
+    }
     let files = [
         (
             "mesoform_balancer_certificates",

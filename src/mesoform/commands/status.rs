@@ -9,7 +9,6 @@ mod notes;
 use super::drain::by_framework;
 use super::find_cluster;
 use super::run::{OperatorDirUse, RunSettings, until_interrupted};
-use super::spec::Scope;
 use super::warnings;
 use crate::cli::{OutputFormat, StatusArgs};
 use crate::exit::Exit;
@@ -39,7 +38,7 @@ pub async fn run(mut args: StatusArgs) -> anyhow::Result<Exit> {
         return local::run(args).await;
     }
     let observer = render::observer(args.output);
-    let scope = Scope::of(&args.hosts, &*observer).await?;
+    let scope = crate::commands::joined_agents::scope(&args.hosts, &*observer).await?;
     let spec = scope.spec.clone();
     let settings = RunSettings::new(OperatorDirUse::MayBeMissing);
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?;
@@ -54,6 +53,7 @@ pub async fn run(mut args: StatusArgs) -> anyhow::Result<Exit> {
             .problems
             .extend(super::rotate::open_problem(&spec, &args.hosts.api(args.output)).await);
     }
+    health.problems.extend(super::lost_apps::check(&spec.state_dir, &health));
     health.name_cluster(&args.hosts.inventory);
     match args.output.output {
         OutputFormat::Json => render::json_line(&json!({

@@ -77,6 +77,7 @@ fn access(token: &TokenInfo) -> String {
     match (token.access, &token.prefix) {
         (Access::Read, _) => "read-only".into(),
         (Access::Full, _) => "full".into(),
+        (Access::Join, _) => "join".into(),
         (Access::Demand, None) => "demand".into(),
         (Access::Demand, Some(prefix)) => format!("demand:{}", one_line(prefix)),
         (Access::Kv, None) => "kv".into(),

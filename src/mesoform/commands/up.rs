@@ -30,7 +30,7 @@ pub async fn run(args: UpArgs) -> anyhow::Result<Exit> {
 pub async fn run_with(args: UpArgs, binaries: ExplicitBinaries) -> anyhow::Result<Exit> {
     let mut observer = render::observer(args.output);
     let builder = SpecBuilder::load(&args.hosts.inventory, &args.hosts.extra_vars, &*observer)?;
-    let builder = builder.find_machines().await?;
+    let builder = super::joined_agents::add(builder.find_machines().await?, &args.hosts).await?;
     if let Some(open) = risk_of_disabling_safeguards(&args, &builder).await {
         // Ends the live progress before the question.
         drop(observer);
@@ -118,13 +118,14 @@ async fn set_up(
     let lacks_machines = args.check && to_create > 0;
     let run = run.with_majority_loss(args.majority.allow_majority_loss || lacks_machines);
     let mut run = run.with_binaries(binaries.clone());
+    run.ssh_wait = Duration::from_secs(args.wait_for_ssh.unwrap_or(0));
     let list_apps = Box::pin(exposure::report(&args, &spec, &*observer));
     let list_udp = Box::pin(exposure::report_encryption(&args, &*observer));
     let consent = Consent::new(&args.risks, args.yes);
     let risks = async |open: &OpenRisks| consent.accepts(open, args.check, args.output).await;
     let summary =
         until_interrupted(&mut run, async |run| up(run, list_apps, list_udp, &risks).await).await;
-    let summary = match summary {
+    let mut summary = match summary {
         Err(error) if !args.yes && !args.check && !run.role_moves.is_empty() => {
             let moves = std::mem::take(&mut run.role_moves);
             // Ends the live progress before the question.
@@ -144,6 +145,9 @@ async fn set_up(
     }
     if let Some(warning) = warnings::of_secrets_in_git(&spec) {
         super::session::print_warning(args.output, &warning);
+    }
+    if let Some(health) = &mut summary.health {
+        health.warnings.extend(super::lost_apps::check(&spec.state_dir, health));
     }
     let object = Summary::of(&spec, &summary, args.check, to_create);
     let style = Style::of_stdout(args.output.color);

@@ -30,26 +30,31 @@ impl Tunnel {
 
     /// Connects to a port of the host. Logs in again if the SSH connection was lost.
     pub async fn connect(&self, port: u16) -> Result<Stream, TransportError> {
-        let connection = self.connection().await?;
+        let shared = Connection::shared(&self.options.name);
+        let connection = self.connection(shared).await?;
         match forward(&connection, port).await {
             Err(TransportError::Lost { .. }) => {
                 self.connection.lock().await.take_if(|open| Arc::ptr_eq(open, &connection));
-                forward(&*self.connection().await?, port).await
+                forward(&*self.connection(None).await?, port).await
             }
             result => result,
         }
     }
 
-    async fn connection(&self) -> Result<Arc<Connection>, TransportError> {
+    async fn connection(
+        &self,
+        shared: Option<Arc<Connection>>,
+    ) -> Result<Arc<Connection>, TransportError> {
         let mut open = self.connection.lock().await;
-        if let Some(connection) = &*open {
-            return Ok(connection.clone());
+        if let Some(connection) = open.clone().or(shared) {
+            return Ok(open.insert(connection).clone());
         }
         let mut target = self.options.clone().resolve().await?;
         // Only the commands that set hosts up add keys to known_hosts.
         target.record_keys(false);
-        let connection = Connection::open(&target, &Auth::from_environment()).await?;
-        Ok(open.insert(Arc::new(connection)).clone())
+        let connection = Arc::new(Connection::open(&target, &Auth::from_environment()).await?);
+        connection.share();
+        Ok(open.insert(connection).clone())
     }
 }
 

@@ -48,8 +48,16 @@ pub async fn run(mut action: AppAction) -> anyhow::Result<Exit> {
         deploy::find_files(args)?;
     }
     match action {
-        AppAction::Deploy(args) if compose::is_meant(&args.files) => compose::deploy(args).await,
-        AppAction::Deploy(args) => deploy::run(args).await,
+        AppAction::Deploy(args) => {
+            let (api, is_check) = (args.api.clone(), args.check);
+            let is_compose = compose::is_meant(&args.files);
+            let exit =
+                if is_compose { compose::deploy(args).await } else { deploy::run(args).await }?;
+            if !is_check {
+                super::lost_apps::remember_deployment(&api).await;
+            }
+            Ok(exit)
+        }
         AppAction::Convert(args) => compose::convert(&args),
         AppAction::List { group, api } => list::run(&Session::new(&api).await?, group).await,
         AppAction::Show { id, api } => {

@@ -4,7 +4,6 @@ mod machine;
 mod output;
 
 use super::run::{OperatorDirUse, RunSettings, until_interrupted};
-use super::spec::Scope;
 use super::{find_cluster, warnings};
 use crate::cli::DoctorArgs;
 use crate::exit::Exit;
@@ -44,7 +43,7 @@ pub async fn run(mut args: DoctorArgs) -> anyhow::Result<Exit> {
 
 async fn check_cluster(args: &DoctorArgs, diagnosis: &mut Diagnosis) -> anyhow::Result<()> {
     let observer = render::observer(args.output);
-    let scope = match Scope::of(&args.hosts, &*observer).await {
+    let scope = match crate::commands::joined_agents::scope(&args.hosts, &*observer).await {
         Ok(scope) => scope,
         Err(error) => {
             diagnosis.add_error(Check::Inventory, &format!("{error:#}"));
@@ -95,4 +94,12 @@ fn check_inventory(spec: &ClusterSpec, diagnosis: &mut Diagnosis) {
             diagnosis.edit_command(),
         ));
     }
+}
+
+/// `mesoform containers`, on a host.
+pub fn print_containers() -> anyhow::Result<Exit> {
+    const LIMIT: usize = 20;
+    let lines = mesoform_apply::describe_containers(LIMIT);
+    crate::render::print_result(&String::from_iter(lines.iter().map(|line| format!("{line}\n"))))?;
+    Ok(Exit::Success)
 }

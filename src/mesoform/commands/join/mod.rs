@@ -2,6 +2,7 @@
 //! (user data).
 
 mod enrolment_client;
+pub mod lasting;
 mod local_identity;
 
 use crate::exit::Exit;

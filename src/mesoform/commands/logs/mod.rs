@@ -4,7 +4,6 @@ mod local;
 
 use super::find_cluster;
 use super::run::{OperatorDirUse, RunSettings};
-use super::spec::Scope;
 use crate::cli::{OutputFormat, ServiceLogsArgs};
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, Style, printable};
@@ -35,7 +34,7 @@ pub async fn run(mut args: ServiceLogsArgs) -> anyhow::Result<Exit> {
                 .await;
         }
         let observer = render::plain_observer(args.output);
-        let scope = Scope::of(&args.hosts, &*observer).await?;
+        let scope = crate::commands::joined_agents::scope(&args.hosts, &*observer).await?;
         let hosts = query.services.iter().flat_map(|service| scope.spec.hosts_with(*service));
         printer.host_width = hosts.map(|host| host.name.chars().count()).max().unwrap_or_default();
         let mut run =

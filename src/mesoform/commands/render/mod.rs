@@ -7,6 +7,7 @@ mod document_renderer;
 mod folder;
 mod format;
 mod join_tokens;
+mod lasting;
 mod new_hosts;
 mod omitted_parts;
 
@@ -29,6 +30,12 @@ use new_hosts::NewHosts;
 use omitted_parts::OmittedParts;
 use std::path::PathBuf;
 
+const EXTRA_IS_LEFT_OUT: &str =
+    "mesoform_extra_cloud_config is not included, since it is for cloud-init only";
+const DIFFERS_AT_EACH_RUN: &str = "each `render` gives other tokens, so Terraform would replace the machines unless they have \
+    `ignore_changes = [user_data]`; it is better to let Terraform create plain machines for `mesoform up`, or to give \
+    agents the user data of `render --lasting` (docs/provision/terraform.md)";
+
 /// `mesoform render --cloud-config|--ignition|--coreos|--units|--plan -i INV`.
 pub async fn run(mut args: RenderArgs) -> anyhow::Result<Exit> {
     let local_data_dir = find_cluster(&mut args)?;
@@ -37,6 +44,9 @@ pub async fn run(mut args: RenderArgs) -> anyhow::Result<Exit> {
     let named_binaries = args.binary.load().await?;
     let builder = SpecBuilder::load(&args.inventory, &args.variables()?, &*observer)?;
     let builder = builder.find_machines().await?.report_missing_machines(&*observer);
+    if args.lasting {
+        return lasting::run(&args, builder, &*observer).await;
+    }
     let new_hosts = NewHosts::of(&args);
     let added = new_hosts.map(|hosts| hosts.for_inventory(&builder.inventory)).transpose()?;
     let mut spec = builder.resolve(&added.unwrap_or_default(), &*observer)?;
@@ -102,6 +112,7 @@ pub async fn run(mut args: RenderArgs) -> anyhow::Result<Exit> {
         .for_each(|message| observer.on_event(RunEvent::Notice { message }));
     if let Some(tokens) = tokens.as_ref().filter(|_| omitted.tokens() < hosts.len()) {
         observer.on_event(RunEvent::Notice { message: tokens.description() });
+        observer.on_event(RunEvent::Notice { message: DIFFERS_AT_EACH_RUN.to_owned() });
     }
     let has_extra_cloud_config = spec.hosts.iter().any(|host| host.extra_cloud_config.is_some());
     if has_extra_cloud_config
@@ -110,10 +121,7 @@ pub async fn run(mut args: RenderArgs) -> anyhow::Result<Exit> {
             Format::Units | Format::Document(Dialect::Coreos | Dialect::Ignition, _)
         )
     {
-        let message =
-            "mesoform_extra_cloud_config is not included, since it is for cloud-init only"
-                .to_owned();
-        observer.on_event(RunEvent::Notice { message });
+        observer.on_event(RunEvent::Notice { message: EXTRA_IS_LEFT_OUT.to_owned() });
     }
     let has_engine = hosts.iter().any(|host| host.engine.is_some());
     if has_engine && matches!(format, Format::Document(Dialect::Coreos | Dialect::Ignition, _)) {

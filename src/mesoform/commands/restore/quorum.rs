@@ -1,7 +1,6 @@
 use crate::cli::RestoreArgs;
 use crate::commands::confirm::{Confirmation, confirm};
 use crate::commands::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
-use crate::commands::spec::Scope;
 use crate::commands::warnings;
 use crate::exit::Exit;
 use crate::formats;
@@ -19,7 +18,7 @@ pub async fn run(args: &RestoreArgs, file: &Path) -> anyhow::Result<Exit> {
     let (info, stored) = read_backup_info(file)?;
     let binaries = args.binary.load().await?;
     let observer = render::observer(args.output);
-    let scope = Scope::of(&args.hosts, &*observer).await?;
+    let scope = crate::commands::joined_agents::scope(&args.hosts, &*observer).await?;
     let cluster = scope.spec.name.clone();
     let rotation = mesoform_cluster::Rotation::last(&scope.spec.state_dir);
     check_cluster_name(args, &info, &cluster)?;

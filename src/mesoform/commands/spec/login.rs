@@ -7,15 +7,20 @@ use anyhow::{anyhow, bail};
 use mesoform_cluster::ClusterSpec;
 use mesoform_inventory::vault::read_password;
 use mesoform_inventory::{AnsibleSettings, Inventory, PasswordSource};
-use mesoform_transport::{Prompt, Secret};
+use mesoform_transport::{ConnectionLog, Prompt, Secret};
 use std::fs::File;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 
-/// Lets connections ask for passphrases, passwords and second factors.
-pub fn install_prompt() {
+/// Lets connections ask for passphrases, passwords and second factors, and wait out the limits of firewalls.
+pub fn prepare_connections() {
     Prompt::install(Prompt::new(ask));
+    if let Some(cache) = mesoform_artifact::cache_folder() {
+        let report =
+            |text: &str| render::above_progress(|| crate::commands::find_cluster::note(text));
+        ConnectionLog { folder: cache.join("connections"), report }.install();
+    }
 }
 
 /// Asks on the terminal, or with the program in `SSH_ASKPASS` in the cases in which `ssh` would use

@@ -23,9 +23,10 @@ pub use scope::Scope;
 use crate::cli::InventoryOptions;
 use anyhow::bail;
 use machines::Machines;
+use mesoform_api::agents::JoinedAgent;
 use mesoform_cluster::{
-    ClusterSpec, NewHost, RunEvent, RunObserver, SpecErrors, check_keys, ignored_settings,
-    new_host_lines, resolve, resolve_hosts,
+    ClusterSpec, JoinOptions, NewHost, RunEvent, RunObserver, SpecErrors, check_keys,
+    ignored_settings, joined_agent_lines, new_host_lines, resolve, resolve_hosts,
 };
 use mesoform_inventory::{Inventory, InventoryErrors, LoadOptions};
 use mesoform_provider::counted_hosts;
@@ -56,9 +57,29 @@ pub struct SpecBuilder {
     pub inventory: Inventory,
     /// `None` if no host has a provider, and before [`Self::find_machines`].
     pub machines: Option<Machines>,
+    /// Agents that are not in the inventory, but count as further lines of it.
+    pub joined_agents: Vec<JoinedAgent>,
+    /// Empty before [`Self::with_joining_placeholders`].
+    joining: JoinOptions,
 }
 
 impl SpecBuilder {
+    fn new(load_options: LoadOptions, inventory: Inventory) -> Self {
+        Self {
+            load_options,
+            inventory,
+            machines: None,
+            joined_agents: Vec::new(),
+            joining: JoinOptions::default(),
+        }
+    }
+
+    /// Lets the cluster describe the agents that may join with the lasting token.
+    pub fn with_joining_placeholders(self) -> Self {
+        let joining = resolve(&self.inventory).map(|spec| spec.options.joining);
+        Self { joining: joining.unwrap_or_default(), ..self }
+    }
+
     /// Loads the inventory of a cluster, and reports its notices.
     ///
     /// # Errors
@@ -73,7 +94,7 @@ impl SpecBuilder {
         let inventory = load::load(&load_options)?
             .map_err(|(errors, part)| with_spec_errors(errors, part.as_deref(), observer))?;
         report_notices(&inventory, observer);
-        Ok(Self { load_options, inventory, machines: None })
+        Ok(Self::new(load_options, inventory))
     }
 
     /// Loads an inventory whose hosts need not form a cluster.
@@ -83,7 +104,7 @@ impl SpecBuilder {
     pub fn load_hosts(sources: &[String], extra_vars: &[String]) -> anyhow::Result<Self> {
         let load_options = load::load_options(sources, extra_vars)?;
         let inventory = load::load(&load_options)?.map_err(|(errors, _)| errors)?;
-        Ok(Self { load_options, inventory, machines: None })
+        Ok(Self::new(load_options, inventory))
     }
 
     /// # Errors
@@ -135,7 +156,7 @@ impl SpecBuilder {
     /// Same as [`Self::select`].
     pub fn select_all(&self, options: &InventoryOptions) -> anyhow::Result<Scope> {
         let mut scope = select_in(&*self.inventory_for_logins()?, options)?.without_limit();
-        self.machines.iter().for_each(|machines| machines.put_host_keys(&mut scope.spec));
+        self.put_host_keys(&mut scope.spec);
         Ok(scope)
     }
 
@@ -182,17 +203,31 @@ impl SpecBuilder {
 
     /// Loads the inventory again with `lines` at its end, since templates may refer to them.
     fn inventory_with(&self, lines: &str) -> anyhow::Result<Cow<'_, Inventory>> {
+        let joined =
+            Vec::from_iter(self.joined_agents.iter().map(|it| (it.host.as_str(), it.address)));
+        let lines = lines.to_owned() + &joined_agent_lines(&self.inventory, &self.joining, &joined);
         if lines.is_empty() {
             return Ok(Cow::Borrowed(&self.inventory));
         }
-        let lines = counted_hosts(&self.inventory)? + lines;
+        let lines = counted_hosts(&self.inventory)? + &lines;
         let loaded = load::load_rendered(&self.load_options, &lines);
         Ok(Cow::Owned(loaded.map_err(|(errors, _)| errors)?))
     }
 
     fn add_machines(self, mut scope: Scope) -> Scope {
-        self.machines.iter().for_each(|machines| machines.put_host_keys(&mut scope.spec));
+        self.put_host_keys(&mut scope.spec);
         Scope { machines: self.machines, ..scope }
+    }
+
+    fn put_host_keys(&self, spec: &mut ClusterSpec) {
+        self.machines.iter().for_each(|machines| machines.put_host_keys(spec));
+        for host in spec.hosts.iter_mut().filter(|host| host.has_joined) {
+            let agent = self.joined_agents.iter().find(|agent| agent.host == host.name);
+            host.connection.host_keys =
+                Vec::from_iter(agent.and_then(|agent| agent.host_key.clone()));
+            // The machine may belong to a thief of the token.
+            (host.connection.password, host.connection.sudo_password) = (None, None);
+        }
     }
 }
 

@@ -37,6 +37,7 @@ pub async fn run(folder: &Folder, args: VagrantUpArgs) -> anyhow::Result<Exit> {
         staging: crate::cli::StagingOptions::default(),
         diff: false,
         replace_failed: false,
+        wait_for_ssh: None,
         timeout: args.timeout.unwrap_or(if is_emulated { EMULATED_TIMEOUT } else { TIMEOUT }),
         binary: args.binary,
         data_dir: None,

@@ -202,6 +202,9 @@ async fn the_answers_of_all_routes_match_the_openapi_document() {
         ("POST images/prune", None),
         ("DELETE secrets/shop/password", None),
         ("DELETE tokens/reader", None),
+        ("PUT join-token", Some(json!({ "ca": "00" }))),
+        ("GET joined-agents", None),
+        ("DELETE joined-agents/a1", None),
     ] {
         api.call(line, body).await;
     }
