@@ -118,9 +118,14 @@ impl Host {
 
     /// Cuts the power, and boots with a new disk. Only for hosts without a container engine.
     pub fn reinstall(&self) {
+        self.destroy();
+        self.boot();
+    }
+
+    /// The same without the boot, so that the story can prepare the new disk.
+    pub fn destroy(&self) {
         self.kill();
         self.replace_disk();
-        self.boot();
     }
 
     /// Copies Debian's PostgreSQL to `/opt/postgres`, which has the folders `bin` and `libraries`.

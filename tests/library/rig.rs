@@ -184,6 +184,25 @@ impl Rig {
         self.host_on(&base::output_path("tests/rig/current", &[]), name).with_current_docker(units)
     }
 
+    /// The same with Debian testing, set up like Ubuntu 26.04 (`tests/rig/testing`).
+    pub fn testing_docker_host(&self, name: &str) -> Host {
+        let host = self
+            .host_on(&base::output_path("tests/rig/testing", &[]), name)
+            .with_current_docker(&[]);
+        let file = host.root().join("etc/docker/daemon.json");
+        let settings = fs::read_to_string(&file).unwrap();
+        fs::write(
+            file,
+            settings.replacen('{', r#"{"features": {"containerd-snapshotter": true}, "#, 1),
+        )
+        .unwrap();
+        // overlayfs cannot store layers on the host's root, which is an overlay itself.
+        fs::create_dir_all(host.root().join("etc/containerd")).unwrap();
+        let settings = format!("version = 2\nroot = \"{DOCKER_STORAGE}/image-store\"\n");
+        fs::write(host.root().join("etc/containerd/config.toml"), settings).unwrap();
+        host
+    }
+
     /// The same with Podman.
     pub fn current_podman_host(&self, name: &str, units: &[&str]) -> Host {
         self.host_on(&base::output_path("tests/rig/current", &[]), name).with_current_podman(units)

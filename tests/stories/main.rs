@@ -9,6 +9,7 @@
     reason = "tests print, and fail by panicking"
 )]
 
+mod agents_join_for_good;
 mod agents_join_through_masters;
 mod agents_with_obstacles;
 mod ansible_suite;
@@ -59,6 +60,7 @@ mod host_dies;
 mod hosts_are_created;
 mod hosts_boot_from_unit_files;
 mod hosts_boot_minutes_apart;
+mod hosts_of_today;
 mod hosts_set_themselves_up;
 mod jobs_run;
 mod leaders_die;
@@ -102,6 +104,7 @@ mod suggested_commands;
 mod task_limits;
 mod tasks_are_confined;
 mod team_shares_a_cluster;
+mod terraform_creates_hosts;
 mod test_machines_boot;
 mod tokens;
 mod traffic_is_encrypted;
