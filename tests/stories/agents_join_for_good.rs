@@ -176,12 +176,10 @@ fn tasks_do_not_reach_the_metadata_service_long() {
         cluster.create_app(&format!("/{id}"), &app).expect_running(1);
     }
     // The mock's sshd stands for its HTTP port: all ports except that of DNS are closed.
-    let connect = format!("exec 3<>/dev/tcp/{}/22", mock.address());
+    let connect = format!("echo | busybox nc -w 5 {} 22", mock.address());
     let reaching = || {
         apps.each_ref().map(|(id, ..)| {
-            cluster
-                .run(&["app", "exec", id, "--", "timeout", "10", "bash", "-c", &connect])
-                .success()
+            cluster.run(&["app", "exec", id, "--", "sh", "-c", &connect]).has_output("SSH-2.0")
         })
     };
     assert_eq!(reaching(), [true, false, false, false]);
@@ -195,5 +193,5 @@ fn tasks_do_not_reach_the_metadata_service_long() {
         .run(&["up", "-e", "mesoform_metadata_addresses=none"])
         .expect_output("joined")
         .expect_success();
-    assert_eq!(reaching(), [true; 4], "{}", joined.run("nft list table inet mesoform-metadata"));
+    assert_eq!(reaching(), [true; 4]);
 }
