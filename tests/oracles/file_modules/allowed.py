@@ -86,6 +86,9 @@ def is_stated(run):
         if run.module == "openssh_keypair" and run.before["/case/out"].mode.endswith("------"):
             return False
         return run.theirs.failed and run.module in FAILURES and re.search(FAILURES[run.module], run.theirs.msg)
+    if run.module == "unarchive" and any(is_link(run.ours.files.get(path)) and is_folder(run.theirs.files.get(path)) for path in run.paths):
+        # tar has replaced a symlink to a folder, so all files below it are elsewhere.
+        return True
     return all(is_stated_for(run, path) for path in run.paths)
 
 
@@ -116,6 +119,8 @@ def is_stated_for(run, path):
         case "archive":
             return is_link(old) and run.args.get("remove")
         case "copy" if run.args.get("remote_src"):
+            if is_link(ours) and not theirs:
+                return True
             if not is_folder(run.before.get(run.args["src"].rstrip("/"))) and has_content and old:
                 return True
             return has_content and has_shared_group(run, [path, *parents])

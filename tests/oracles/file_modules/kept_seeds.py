@@ -5,7 +5,7 @@ KEPT_SEEDS = {
     "archive": [43],  # Two paths name one file.
     "assemble": [4, 29],  # An empty delimiter, a link.
     "authorized_key": [9, 13, 17, 23, 28],  # The folder of a link, comments, a second line, no key, a missing folder.
-    "copy": [7, 21, 23, 37],  # Owners and modes of folders.
+    "copy": [1, 7, 18, 21, 23, 37],  # Owners and modes of folders, a link in place of an equal file.
     "cron": [5, 9, 25, 35],  # A link, two kinds of times, variables.
     "deb822_repository": [5, 8, 18],  # The name of the file, the mode of the key.
     "file": [29],  # A file with a slash.

@@ -232,8 +232,7 @@ fn copy_remote_entry(
         if system.lstat(path)?.is_some_and(|old| old.kind == FileKind::File)
             && same_content(path, source, system)?
         {
-            let changed = system.set_attributes(path, new_folder_attributes)?;
-            return Ok(WriteResult { changed, ..WriteResult::default() });
+            return Ok(WriteResult::default());
         }
         return copy_link(path, target, new_folder_attributes, system);
     }
