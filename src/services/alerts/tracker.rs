@@ -178,6 +178,9 @@ impl Tracker {
         }
         self.explained_at.retain(|id, _| self.present.contains_key(id));
         self.explained_at.extend(verdict.replaced.iter().map(|finding| (key(finding), now)));
+        // A quiet effect may be reported for a moment longer than its cause.
+        let effects = quiet.iter().filter(|id| id.0 != Kind::Host && self.present.contains_key(id));
+        self.explained_at.extend(effects.map(|id| (id.clone(), now)));
         self.returned.retain(|id| self.present.contains_key(id));
         self.end_absent(now);
         self.checked_at = now;
