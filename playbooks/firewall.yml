@@ -36,6 +36,7 @@
       check_mode: false
 
     # The hosts reach each other at all ports, since tasks and the transfer of the binary choose their own.
+    # `cluster_networks` count as hosts, for agents that join by themselves.
     # `client_networks` may use the APIs and the web UI; mesoform's command line needs only SSH.
     # Containers ask the DNS service of their host, which refuses everyone else. They also use its host ports, with
     # their own address as the source; with firewalld, their engine allows that.
@@ -46,6 +47,9 @@
         rules_in_yaml: |
           {% for line in resolved.results | map(attribute='stdout_lines') | flatten if 'STREAM' in line %}
           - {source: "{{ line.split()[0] }}"}
+          {% endfor %}
+          {% for network in cluster_networks | default([]) %}
+          - {source: "{{ network }}"}
           {% endfor %}
           {% for network in client_networks | default([]) %}
           {% for port in api_ports %}

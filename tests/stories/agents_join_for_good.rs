@@ -87,6 +87,9 @@ fn agents_return_from_the_same_user_data_long() {
     assert_ne!(version(), old);
     assert_eq!(render(&cluster), document);
 
+    cluster.run(&["drain", "spot-1", "--yes", "--timeout", "1"]);
+    cluster.status().expect_output("drained: spot-1");
+
     // Nothing runs at the operator's machine, and the new hosts do not hear it.
     for host in [&listed, &unlisted] {
         host.destroy();
@@ -100,6 +103,13 @@ fn agents_return_from_the_same_user_data_long() {
     }
     assert_ne!(version(), old, "the masters supply their present binary");
     rig.log("both agents have returned");
+
+    // The group shrinks, and grows again.
+    unlisted.destroy();
+    eventually("commands leave it out", TIMEOUT, || !cluster.status().has_output("spot-1"));
+    cluster.run(&["alerts"]).expect_no_output("spot-1 is");
+    boot(&unlisted, &document);
+    web.expect_responding(2);
 
     // A machine with the name of a live agent, and then one with the name of an agent that has a volume.
     let volume = json!({ "containerPath": "data", "mode": "RW", "persistent": { "size": 10 } });

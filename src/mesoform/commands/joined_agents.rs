@@ -12,7 +12,7 @@ use mesoform_api::agents::JoinedAgent;
 use mesoform_api::routes::ListJoinedAgents;
 use mesoform_cluster::{ClusterSpec, HostSpec, NewHost, RunObserver, resolve};
 use mesoform_identity::Root;
-use mesoform_plan::paths::BINARY_LINK;
+use mesoform_plan::paths::{BINARY_LINK, JOIN_FILE};
 use mesoform_transport::{Auth, Connection};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
@@ -96,7 +96,9 @@ async fn runs_mesoform(host: &HostSpec) -> Option<bool> {
     let mut target = host.connection.clone().resolve().await.ok()?;
     target.record_keys(false);
     let connection = Connection::open(&target, &Auth::from_environment()).await.ok()?;
-    Some(connection.exec(&format!("test -e {BINARY_LINK}"), b"").await.ok()?.exit.success())
+    // A machine that still has the token's file sets itself up, or fails to. That must not stop a command.
+    let test = format!("test -e {BINARY_LINK} -a ! -e {JOIN_FILE}");
+    Some(connection.exec(&test, b"").await.ok()?.exit.success())
 }
 
 fn fingerprint(folder: &Path) -> Option<String> {

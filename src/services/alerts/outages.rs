@@ -88,7 +88,7 @@ impl OutageWatch {
         Self { boots, gap: start.map(|start| (start, now)), ..Self::default() }
     }
 
-    /// `is_expected`: the host has announced its shutdown, or an alert says that it is down.
+    /// `is_expected`: the host has announced its shutdown or is drained, or an alert says that it is down.
     pub fn record_boot(&mut self, host: &str, boot: Boot, is_expected: bool) {
         let known = self.boots.get(host);
         if known.is_some_and(|known| known.id != boot.id) && (self.gap.is_some() || !is_expected) {

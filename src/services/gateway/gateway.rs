@@ -4,8 +4,9 @@ use crate::client::{self, PROTOCOLS};
 use crate::election::Elections;
 use crate::error::{ApiError, GatewayError};
 use crate::leader_client::LeaderClient;
+use crate::proxy::ProxyRequest;
 use mesoform_api::drain::DrainList;
-use mesoform_api::routes::{ListDrains, ListTasks};
+use mesoform_api::routes::{ListDrains, ListTasks, Undrain};
 use mesoform_api::tasks::TaskRow;
 use mesoform_api::{Page, Route as _};
 use mesoform_coordination::Coordination;
@@ -89,6 +90,19 @@ impl Gateway {
     /// No scheduler answers, or it refuses.
     pub async fn ask_scheduler<T: DeserializeOwned>(&self, target: &str) -> Result<T, ApiError> {
         self.schedulers.get_json(target).await
+    }
+
+    /// Lets the scheduler use `host` again, which must be a valid host name.
+    /// # Errors
+    /// No scheduler answers, or it refuses.
+    pub async fn undrain(&self, host: &str) -> Result<(), ApiError> {
+        let uri = Undrain::PATH.replace("{host}", host).parse();
+        let uri = uri.map_err(|_| ApiError::bad_request("the host name is not valid"))?;
+        let request = ProxyRequest { method: http::Method::DELETE, uri, ..ProxyRequest::default() };
+        match self.schedulers.forward(&request).await?.status() {
+            status if status.is_success() => Ok(()),
+            status => Err(ApiError::bad_gateway(format!("the scheduler answers with {status}"))),
+        }
     }
 
     /// The names of the drained hosts; `None` if no scheduler answers quickly.

@@ -60,6 +60,10 @@ pub enum LastingRefusal {
     #[error("the agent {0} is alive; this machine can take its place when that one has stopped")]
     Alive(String),
     #[error(
+        "{host} has just joined with this name or address; unless its agent starts, this machine can take its place within {minutes} min"
+    )]
+    JustJoined { host: String, minutes: i64 },
+    #[error(
         "the agent {0} has persistent volumes, which this machine lacks; move or wipe them (`mesoform volume list`), or give this machine another name"
     )]
     HoldsVolumes(String),

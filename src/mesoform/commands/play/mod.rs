@@ -91,6 +91,12 @@ impl Setup {
         };
         inventory.decrypt_values();
         inventory.read_localhost_vars()?;
+        // Such a machine may belong to a thief of the token, and plays send secrets.
+        if inventory.hosts().any(|host| host.var("mesoform_join_from").is_some()) {
+            super::find_cluster::note(
+                "agents that have joined by themselves get no plays, unless the inventory lists them",
+            );
+        }
         let options = options(args, files, &inventory, &load_options)?;
         Ok(Self { load_options, inventory, options, is_ad_hoc: files.playbooks.is_empty() })
     }

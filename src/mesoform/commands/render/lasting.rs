@@ -63,6 +63,11 @@ pub async fn run(
         args.limit()
     );
     DocumentOutput::of(args, Format::of(args), 1, true).write("agents", Rendered::Text(text))?;
+    // This token does not expire, so the folder is protected even before it becomes a checkout.
+    if let (Some(folder), Some(extension)) = (&args.dir, Format::of(args).extension()) {
+        mesoform_files::hide_from_git(&folder.join(format!("agents.{extension}")))
+            .with_context(|| format!("cannot write {}/.gitignore", folder.display()))?;
+    }
 
     let mut notices = vec![format!(
         "the document admits agents from mesoform_join_from until `mesoform token revoke {JOIN_TOKEN}` or `mesoform rotate`; keep it secret"

@@ -201,10 +201,10 @@ async fn the_answers_of_all_routes_match_the_openapi_document() {
         ("DELETE images?name=web:1", None),
         ("POST images/prune", None),
         ("DELETE secrets/shop/password", None),
-        ("DELETE tokens/reader", None),
         ("PUT join-token", Some(json!({ "ca": "00" }))),
         ("GET joined-agents", None),
         ("DELETE joined-agents/a1", None),
+        ("DELETE tokens/reader", None),
     ] {
         api.call(line, body).await;
     }

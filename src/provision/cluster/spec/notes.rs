@@ -1,5 +1,6 @@
 //! Settings in an inventory that have no effect, but are not errors.
 
+use super::joining::has_joined;
 use super::roles::{GROUPS, group_has_hosts};
 use super::variables::unknown_variables;
 use super::voters::MAX_VOTERS;
@@ -108,8 +109,9 @@ fn note_about_group(
     let (origin, name) = (group.origin()?, group.name());
     let role = role_of(name).or_else(|| suggested_role(name));
     let (service, canonical) = role.filter(|(role, _)| *role != Service::Quorum || has_voters)?;
-    let has_role =
-        |host: &&Host| members.get(host.name()).is_some_and(|member| member.runs(service));
+    let has_role = |host: &&Host| {
+        has_joined(host) || members.get(host.name()).is_some_and(|member| member.runs(service))
+    };
     let without: Vec<&str> =
         group.hosts().into_iter().filter(|host| !has_role(host)).map(Host::name).collect();
     let (first, more) = without.split_first()?;

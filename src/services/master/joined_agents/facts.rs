@@ -17,9 +17,10 @@ pub async fn collect(gateway: &Gateway) -> Result<AgentFacts, ApiError> {
     let (agents, with_volumes) = tokio::try_join!(agents(gateway), hosts_with_volumes(gateway))?;
     let with_volumes = with_volumes.iter().map(|host| host.to_ascii_lowercase()).collect();
     let mut facts = AgentFacts { with_volumes, ..AgentFacts::default() };
+    let drained = gateway.drained_hosts().await.unwrap_or_default();
     for agent in agents {
         let host = agent.host.to_ascii_lowercase();
-        if agent.state == AgentState::Active {
+        if agent.state == AgentState::Active && !drained.contains(&agent.host) {
             facts.connected.insert(host.clone());
         }
         if agent.state != AgentState::Unreachable {

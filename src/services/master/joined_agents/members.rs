@@ -9,6 +9,8 @@ use std::net::IpAddr;
 
 /// How long a machine may need from its join to the start of its agent. It may have to install an engine.
 const SETUP_TIME: SignedDuration = SignedDuration::from_mins(10);
+/// A machine at the same address has replaced the other one. The wait only keeps one machine from collecting many names.
+const ADDRESS_PAUSE: SignedDuration = SignedDuration::from_mins(1);
 /// How long commands still look for the host of a lost agent.
 const KEEP_AFTER_LOSS: SignedDuration = SignedDuration::from_hours(24);
 /// All members must fit into one value of the quorum.
@@ -33,6 +35,7 @@ pub struct Member {
 pub struct AgentFacts {
     /// The agents that have not timed out.
     pub alive: BTreeSet<String>,
+    /// Without the drained ones, whose machines may be deleted at any moment.
     pub connected: BTreeSet<String>,
     pub lost_at: BTreeMap<String, Timestamp>,
     pub with_volumes: BTreeSet<String>,
@@ -64,9 +67,13 @@ impl Members {
             self.0.iter().filter(|(other, old)| (**other == name) != (old.address == new.address));
         for (other, old) in rivals {
             let was_lost = facts.lost_at.get(other).is_some_and(|lost| *lost > old.joined_at);
-            let is_starting = !was_lost && now.duration_since(old.joined_at) < SETUP_TIME;
-            if facts.alive.contains(other) || is_starting {
+            let wait = if old.address == new.address { ADDRESS_PAUSE } else { SETUP_TIME };
+            if facts.alive.contains(other) {
                 return Err(LastingRefusal::Alive(other.clone()));
+            }
+            if !was_lost && now.duration_since(old.joined_at) < wait {
+                let (host, minutes) = (other.clone(), wait.as_mins());
+                return Err(LastingRefusal::JustJoined { host, minutes });
             }
         }
         self.0.retain(|other, old| {
@@ -148,10 +155,11 @@ mod tests {
     #[test]
     fn a_machine_keeps_its_name_and_address_while_it_sets_itself_up() {
         let unknown = AgentFacts::default();
-        for (name, number) in [("a1", 2), ("a2", 1)] {
-            assert_eq!(admit(name, machine(number, "new", 9), &unknown), r#"Err(Alive("a1"))"#);
-            assert_eq!(admit(name, machine(number, "new", 11), &unknown), "Ok(true)");
-            assert_eq!(admit(name, machine(number, "new", 3), &lost(2)), "Ok(true)");
+        for (name, number, minutes) in [("a1", 2, 10), ("a2", 1, 1)] {
+            let new = |minute| machine(number, "new", minute);
+            assert!(admit(name, new(minutes - 1), &unknown).starts_with("Err(JustJoined"));
+            assert_eq!(admit(name, new(minutes), &unknown), "Ok(true)");
+            assert_eq!(admit(name, new(3), &lost(2)), "Ok(true)");
         }
         assert_eq!(admit("a1", machine(1, "new", 1), &unknown), "Ok(true)");
     }

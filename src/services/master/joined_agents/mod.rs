@@ -57,6 +57,10 @@ impl JoinedAgents {
             Ok(true) => self.record_event(name, &new).await?,
             repeated_or_refused => return Ok(repeated_or_refused.map(drop)),
         }
+        // The drain was meant for the machine that had this name, and nobody is there to end it.
+        if !new.is_in_inventory {
+            self.gateway.undrain(name).await?;
+        }
         self.change(|members| members.admit(name, new.clone(), &facts).map(drop)).await
     }
 

@@ -117,7 +117,9 @@ fn record_boots(facts: &Facts, known: &mut Known<'_>) -> BTreeSet<String> {
         announced.is_some_and(|ended| boots.get(host).is_none_or(|boot| boot.id == *ended))
     };
     for (host, boot) in facts.followers.boots() {
-        let is_expected = has_announced(host, &known.outages.boots) || known.named.contains(host);
+        let is_expected = has_announced(host, &known.outages.boots)
+            || known.named.contains(host)
+            || facts.view.state.drained.contains_key(host);
         known.outages.record_boot(host, boot, is_expected);
     }
     known.outages.boots.retain(|host, _| !known.retired.contains(host));

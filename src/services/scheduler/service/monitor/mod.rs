@@ -13,10 +13,14 @@ use crate::model::{AppId, Timestamp};
 use checker::{Checker, Known};
 use facts::Facts;
 use mesoform_alerts::{Notifier, Observation, Outages, Past};
+use mesoform_api::Route as _;
+use mesoform_api::agents::JoinedAgentList;
 use mesoform_api::images::ContentUsage;
 use mesoform_api::monitoring::PastEvent;
+use mesoform_api::routes::ListJoinedAgents;
 use mesoform_problems::name_cluster;
 use mesoform_settings::SchedulerSettings;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
@@ -92,6 +96,7 @@ impl Monitor {
             let objects = facts.agents.len() + state.apps.len() + state.jobs.all().count();
             let retired = notifier.retired_hosts();
             retired.extend(shared.forgotten_hosts.send_replace(Default::default()));
+            retired.extend(self.deleted_machines(&facts, retired).await);
             facts.update_retired(retired);
 
             let (monitoring, backups) = (shared.clone(), self.backups.clone());
@@ -116,6 +121,26 @@ impl Monitor {
             tokio::join!(notifier.save(), outages.save());
             sleep_until(began + INTERVAL.max(PAUSE_PER_OBJECT * objects as u32)).await;
         }
+    }
+
+    /// The silent hosts that have joined by themselves and hold no volume. Their group deletes them without a word.
+    async fn deleted_machines(&self, facts: &Facts, retired: &BTreeSet<String>) -> Vec<String> {
+        let answering = facts.answering_hosts();
+        let is_silent =
+            |host: &String| !answering.contains(host.as_str()) && !retired.contains(host);
+        if !facts.agents.iter().any(|agent| is_silent(&agent.host)) {
+            return Vec::new();
+        }
+        let list = self.shared.gateway.ask_master::<JoinedAgentList>(ListJoinedAgents::PATH);
+        let Ok(Ok(JoinedAgentList { agents })) = timeout(INTERVAL, list).await else {
+            return Vec::new();
+        };
+        agents
+            .into_iter()
+            .filter(|it| !it.is_expected)
+            .map(|it| it.host)
+            .filter(is_silent)
+            .collect()
     }
 
     async fn facts(
