@@ -70,7 +70,8 @@ fn backup_and_restore_long() {
 
     // These steps keep the data; `lost_ca_is_replaced_and_volumes_stay_long` runs them.
     let commands = commands_before_ca_expires(&rig, &cluster);
-    assert_eq!(commands, ["mesoform down --keep-data --delete-certs", "mesoform up"]);
+    let for_cluster = |command| format!("mesoform {command} -i {}", cluster.inventory().display());
+    assert_eq!(commands, ["down --keep-data --delete-certs", "up"].map(for_cluster));
 
     // Restore the backup on empty hosts, with a new CA.
     run_mesoform(&cluster, "mesoform down").expect_success();
