@@ -150,7 +150,7 @@ fn commands_that_status_suggests_are_valid() {
 fn documented_commands_are_valid() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let named = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md"].map(|name| root.join(name));
-    let folders = ["", "start", "apps", "operate", "provision", "reference"].into_iter();
+    let folders = ["", "start", "apps", "operate", "provision", "mesos", "reference"].into_iter();
     let entries = folders.flat_map(|name| root.join("docs").join(name).read_dir().unwrap());
     let pages = entries.map(|entry| entry.unwrap().path());
     let pages = pages.filter(|path| path.extension().is_some_and(|end| end == "md"));

@@ -1,4 +1,4 @@
-//! The limits that keep apps from starving the cluster's own state. `docs/apps/key-value-store.md` lists
+//! The limits that keep apps from starving the cluster's own state. `docs/mesos/key-value-store.md` lists
 //! them.
 
 use std::time::Duration;
