@@ -69,7 +69,7 @@ fn compose_file_runs() {
     fs::write(rig.dir().join("shop/state/starts"), "changed").unwrap();
     deploy(cluster, &[])
         .expect_success()
-        .expect_no_output("command before")
+        .expect_no_output("migration of")
         .expect_output("./state has changed since");
     assert_eq!(tasks(), before);
 

@@ -99,7 +99,7 @@ pub struct AppPlan {
     /// Why its tasks could not get their secrets.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing_secrets: Vec<String>,
-    /// If a command runs before the release: the start of the id of its task.
+    /// If a migration runs: the start of the id of its task.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pre_deploy_task: Option<String>,
     /// It changes only after the canary of another app is promoted.

@@ -79,7 +79,7 @@ labels! {
     AWAITED: Flag = Flag, "true", Keep;
     /// The names by which the containers of the app's group reach it on any port, if they have this label, too.
     NAMES: Text = Text("names, with blanks between them"), "none", Replace;
-    /// Whether the names of `MESOFORM_NAMES` lead to one address that outlasts the instances, or to the instances themselves.
+    /// Whether the names of `MESOFORM_NAMES` lead to one virtual IP, or to the addresses of the instances.
     LASTING_ADDRESS: Flag = Flag, "true", Keep;
     /// Whether a container that ends by itself with status 0 stays ended, until the app is restarted or updated.
     MAY_END: Flag = Flag, "false", Keep;
@@ -121,7 +121,7 @@ labels! {
     TIMEOUT_SECONDS: Positive = Positive, "60; an hour for connections", Keep;
     /// Whether the app gets the requests that no other app has a route for.
     DEFAULT_APP: Flag = Flag, "false", Keep;
-    /// The name to which the balancers redirect the requests for the app's other names.
+    /// The domain to which the balancers redirect the requests for the app's other domains.
     REDIRECT_TO_HOST: Text = Text("a host name"), "no redirect", Keep;
     /// The headers that the balancers set in requests. An empty value removes a header.
     REQUEST_HEADERS: Text = Text("lines of the form `Name: value`"), "none", Keep;

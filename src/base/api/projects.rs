@@ -89,9 +89,9 @@ pub struct ProjectStatus {
     pub project: Option<Project>,
     /// By app: the image with its digest, where the definition has only a tag.
     pub running_images: BTreeMap<String, String>,
-    /// The lasting address of each app.
+    /// The virtual IP of each app.
     pub addresses: BTreeMap<String, String>,
-    /// Whether this cluster gives services lasting addresses.
+    /// Whether this cluster gives services virtual IPs.
     pub has_addresses: bool,
     /// Whether a service without `replicas` keeps the number of instances that it has.
     pub keeps_numbers: bool,

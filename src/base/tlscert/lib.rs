@@ -33,7 +33,7 @@ pub enum CertificateError {
     BadKey,
     #[error("its certificate is damaged")]
     BadCertificate,
-    #[error("its certificate has no host name")]
+    #[error("its certificate has no domain")]
     NoName,
     #[error("no certificate belongs to its private key")]
     NoCertificate,

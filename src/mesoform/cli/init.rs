@@ -10,8 +10,8 @@ pub struct InitArgs {
     /// Names or addresses of the hosts, as for ssh; the first ones become masters
     #[arg(required = true, value_name = "[USER@]HOST[:PORT]")]
     pub hosts: Vec<String>,
-    /// Public apps answer at APP.NAME
-    #[arg(long, value_name = "NAME")]
+    /// Public apps answer at APP.DOMAIN
+    #[arg(long, value_name = "DOMAIN")]
     pub domain: Option<String>,
     /// The name of the cluster in messages, alerts and backups [default: that of the file]
     #[arg(long, value_name = "NAME")]

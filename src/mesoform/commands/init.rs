@@ -90,7 +90,7 @@ fn read_arguments(args: &InitArgs) -> Result<(Vec<Host>, Option<String>), Vec<St
     let domain = args.domain.as_deref().map(|it| it.trim().trim_end_matches('.').to_lowercase());
     if let Some(domain) = domain.as_ref().filter(|it| !is_name(it)) {
         mistakes.push(format!(
-            "--domain {domain:?} is not a name such as example.com, without scheme, port or `*`"
+            "--domain {domain:?} is not a domain such as example.com, without scheme, port or `*`"
         ));
     }
     let is_cluster_name = |name: &str| {

@@ -58,7 +58,7 @@ pub(crate) fn spawn_api_and_acme(
     let (state, store) = (&balancer.state, Store::of(settings));
     if let Some(issuer) = Issuer::new(state.clone(), settings, &identity)? {
         if let Err(error) = state.certificates.add_self_signed() {
-            tracing::warn!(%error, "names without a certificate get no TLS handshake");
+            tracing::warn!(%error, "domains without a certificate get no TLS handshake");
         }
         tokio::spawn(shutdown.clone().run_until_cancelled_owned(issuer.run()));
     }

@@ -54,7 +54,7 @@ fn follow_migration(browser: &Browser, cluster: &Cluster<'_>, host: &Host) {
     browser.go("/deployments");
     expect_phase(browser, "Migration");
     browser.check_screen();
-    browser.click("The command before the release of /www runs on h1");
+    browser.click("The migration of /www runs on h1");
     browser.expect("Update /www Migration Running");
     browser.check_screen();
     browser.click("Show its log");

@@ -26,7 +26,7 @@ fn data_secrets_and_problems_are_in_the_browser_long() {
     browser.click("Add variable");
     browser.fill("Name", "MODE");
     browser.fill("Value", "not for visitors");
-    browser.fill("Host names", "shop.example.com");
+    browser.fill("Domains", "shop.example.com");
     browser.click("Add secret");
     browser.fill("Variable", "WORD");
     browser.press("\tpassword");

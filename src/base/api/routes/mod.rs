@@ -125,7 +125,7 @@ const CANARY: Parameters =
     &[("canary", "the percentage of requests that the new version gets until it is promoted")];
 const ROLLBACK: Parameters = &[(
     "rollback",
-    "`true`: these are earlier versions, which keep their images and run no command before the release",
+    "`true`: these are earlier versions, which keep their images and run no migration",
 )];
 const RISKS: Parameters = &[
     ("allow", "accepts a kind of risk; can be repeated"),

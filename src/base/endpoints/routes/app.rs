@@ -104,7 +104,7 @@ impl PortReader<'_, '_> {
             }
             return None;
         }
-        let hosts = self.labels.parse(&self.name("VHOST"), "a list of host names", parse_hosts);
+        let hosts = self.labels.parse(&self.name("VHOST"), "a list of domains", parse_hosts);
         let mode = self.labels.parse(&self.name("MODE"), "http or tcp", parse_is_http);
         let is_http = mode.unwrap_or(hosts.is_some() || port.has_http_check);
         let default_host = default_host.filter(|_| mode != Some(false));
@@ -198,7 +198,7 @@ impl PortReader<'_, '_> {
         let obstacle = if self.labels.get(&certificate).is_some() {
             format!("label {certificate} asks for TLS, which service ports do not support")
         } else if number == self.settings.http_port || Some(number) == self.settings.https_port {
-            "the load balancer uses it for all host names".to_owned()
+            "the load balancer uses it for all domains".to_owned()
         } else {
             return (number != 0).then_some(ServicePort { number, is_http });
         };

@@ -106,7 +106,7 @@ impl<'a> Contest<'a> {
         };
         if !shares(own) && has_lost && own.rank.app != app {
             return Some(format!(
-                "{app}, which holds it; choose another name. To hand it over without a lost request, wait until this app is healthy, and then remove the name from {app}"
+                "{app}, which holds it; choose another domain. To hand it over without a lost request, wait until this app is healthy, and then remove the domain from {app}"
             ));
         }
         if !shares(own) {

@@ -121,14 +121,14 @@ pub(super) fn redirect_to_host(labels: &mut Labels, ports: &mut [PortRoutes]) {
     let parse = |text: &str| {
         Some(text.trim_end_matches('.').to_ascii_lowercase()).filter(|it| is_host_name(it))
     };
-    let expected = "a host name, without scheme, port and path";
+    let expected = "a domain, without scheme, port and path";
     let Some(host) = labels.parse(REDIRECT_TO_HOST.name, expected, parse) else { return };
     let has_name = |port: &PortRoutes| port.http.iter().any(|route| route.host == host);
     let is_own_name = ports.iter().any(has_name);
     let Some(first) = ports.iter().find(|port| !port.http.is_empty()).map(|port| port.index) else {
         return labels
             .warnings
-            .push(format!("label {REDIRECT_TO_HOST} has no effect: the app has no host name"));
+            .push(format!("label {REDIRECT_TO_HOST} has no effect: the app has no domain"));
     };
     for port in ports
         .iter_mut()

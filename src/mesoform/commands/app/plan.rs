@@ -90,9 +90,7 @@ pub fn text(
                 .iter()
                 .map(|name| format!("  the secret {} has a new value\n", one_line(name))),
         );
-        text.extend(
-            app.pre_deploy_task.iter().map(|_| "  its command before the release runs first\n"),
-        );
+        text.extend(app.pre_deploy_task.iter().map(|_| "  its migration runs first\n"));
         text.extend(
             app.missing_secrets
                 .iter()

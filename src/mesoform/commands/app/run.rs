@@ -199,11 +199,7 @@ async fn print_all(session: &Session, plan: &DeployPlan, ended: &CancellationTok
 
 async fn print_one(session: &Session, app: &str, task: String, host: String) {
     let fields = json!({ "app": app, "task": task, "host": host });
-    let _ = session.say(
-        &format!("{app}: the command before the release runs on {host}"),
-        "pre-deploy",
-        fields,
-    );
+    let _ = session.say(&format!("{app}: the migration runs on {host}"), "pre-deploy", fields);
     follow(session, task, true).await;
 }
 

@@ -128,7 +128,7 @@ pub async fn announce_restart_of_proxy(session: &Session, id: &str) -> anyhow::R
     if app.wanted == 0 || app.unhealthy > 0 || app.deployment.is_some() || app.trouble().is_some() {
         return Ok(false);
     }
-    let line = format!("{id}: restarting it first, so that it learns the lasting addresses");
+    let line = format!("{id}: restarting it first, so that it learns the virtual IPs");
     session.say(&line, "step", json!({ "message": line })).map(|()| true)
 }
 

@@ -36,7 +36,7 @@ pub fn read<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>) {
     if let Some(node) = draft.node.get("depends_on").filter(|_| keeps_addresses(draft)) {
         draft.restarts_with =
             node.entries(remarks).into_iter().map(|(name, _)| name.to_owned()).collect();
-        let message = "nginx and HAProxy look a name up only at their start, and this cluster has no lasting addresses, which need the overlay network. \
+        let message = "nginx and HAProxy look a name up only at their start, and this cluster has no virtual IPs, which need the overlay network. \
             So this service is restarted after each update of these, but not after a crash; give it `resolver 127.0.0.11`";
         remarks.warn(&node.at, message);
     }

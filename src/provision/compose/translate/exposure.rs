@@ -63,7 +63,7 @@ pub fn risk_of_handover(surroundings: &Surroundings, result: &Translation) -> Op
             RiskKind::TakeName,
             format!("{name} would not answer until the new service {} is ready", new.service),
             format!(
-                "First deploy with this name in both services, and then remove it from {}",
+                "First deploy with this domain in both services, and then remove it from {}",
                 old.service
             ),
         ))

@@ -41,7 +41,7 @@ pub fn read<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>, deploy: &mut Fie
         if draft.deployed().is_object()
             && draft.deployed()["labels"][LASTING_ADDRESS.name].is_null()
         {
-            draft.context.remarks.warn(&draft.node.at, "loses its lasting address with `dnsrr`; restart the clients that have looked it up, such as nginx");
+            draft.context.remarks.warn(&draft.node.at, "loses its virtual IP with `dnsrr`; restart the clients that have looked it up, such as nginx");
         }
     }
     deploy.ignore("labels", "has no effect");

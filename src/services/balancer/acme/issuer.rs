@@ -186,7 +186,7 @@ impl Issuer {
             _ if is_problem(error, "externalAccountRequired") => {
                 "set mesoform_acme_eab_key_id and mesoform_acme_eab_key_file".to_owned()
             }
-            _ => "each address of the name, also for IPv6, must lead to port 80 of the balancers"
+            _ => "each address of the domain, also for IPv6, must lead to port 80 of the balancers"
                 .to_owned(),
         };
         let (directory, cause) =

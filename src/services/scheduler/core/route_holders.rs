@@ -220,7 +220,7 @@ impl Core {
                 risks.push(Risk::new(
                     RiskKind::TakeName,
                     format!("{new} would take {name} from {old}, and get all of its requests"),
-                    format!("Give {new} another name"),
+                    format!("Give {new} another domain"),
                 ));
             } else if let Some(old) = before.difference(&after).next() {
                 warnings.push(format!("{name} goes from {old} to {new}, which then holds it"));

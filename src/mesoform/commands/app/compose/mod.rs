@@ -169,7 +169,7 @@ async fn deploy_project(
         translation.unpublished.iter().filter_map(|(service, all)| Some((service, all.first()?)))
     {
         let line = format!(
-            "{service}: only the other services reach its port {port}; `--publish {service}` gives it a public name, and `--open {service}` opens its ports as written"
+            "{service}: only the other services reach its port {port}; `--publish {service}` gives it a domain, and `--open {service}` opens its ports as written"
         );
         session.say(&line, "private", json!({ "service": service, "port": port }))?;
     }

@@ -162,7 +162,7 @@ impl Core {
             .commands_of(&app)
             .any(|it| it.run == failed.run && it.status.state == CommandState::Unknown);
         let result = if is_unknown { "has an unknown result" } else { "has failed" };
-        let reason = format!("the command before the release of {app} {result}: {cause}");
+        let reason = format!("the migration of {app} {result}: {cause}");
         let failure = Failure { app, reason };
         if deployment.is_undoable() {
             return self.undo_failed(deployment, failure, now, output);
@@ -236,10 +236,7 @@ impl View {
         Some(AppProblem {
             app: app.to_string(),
             kind: ProblemKind::Waiting,
-            cause: format!(
-                "the command before its release cannot be launched: {}",
-                self.reason(&item, now)
-            ),
+            cause: format!("its migration cannot be launched: {}", self.reason(&item, now)),
             deployment: Some(lock.deployment.id.clone()),
             is_update: lock.target.action == Action::Restart,
             canary_percent: lock.deployment.progress.canary_percent(),
@@ -300,16 +297,16 @@ impl View {
                 (None, None) if self.state.lends_volumes(&command.app) => {
                     "waits for the volumes".to_owned()
                 }
-                (None, None) => "waits for another command".to_owned(),
+                (None, None) => "waits for another migration".to_owned(),
             };
-        Some(format!("the command before the release of {} {state}", command.app))
+        Some(format!("the migration of {} {state}", command.app))
     }
 }
 
 impl Refusal {
     pub(in crate::core) fn waits_for_command(app: &AppId) -> Self {
         Self::Conflict(format!(
-            "{app} waits for a command before its release; nothing was changed. Wait for it; `mesoform app logs {app} --command` shows its output"
+            "{app} waits for a migration; nothing was changed. Wait for it; `mesoform app logs {app} --command` shows its output"
         ))
     }
 }

@@ -80,10 +80,7 @@ fn a_failure_touches_no_instance_and_is_not_retried() {
             .expect_launches(4);
         assert_eq!(simulation.tasks_where(|_| true), old);
         let reason = simulation.state().rollbacks.values().next().unwrap().reason.clone();
-        assert!(
-            reason.starts_with("the command before the release of /web has failed"),
-            "{reason}"
-        );
+        assert!(reason.starts_with("the migration of /web has failed"), "{reason}");
         assert_eq!(simulation.deploy(&[version("new")]).unwrap().commands.len(), 1);
     }
 }
@@ -190,7 +187,7 @@ fn a_command_fits_beside_a_large_app_and_one_that_fits_nowhere_is_a_problem() {
     simulation.deploy(&[large]).unwrap();
     let now = simulation.send_offers().wait(31.0).now();
     let cause = simulation.core.view(now).app_problem(&id("/web"), now.wall).unwrap().cause;
-    assert!(cause.starts_with("the command before its release cannot be launched"), "{cause}");
+    assert!(cause.starts_with("its migration cannot be launched"), "{cause}");
 }
 
 #[test]

@@ -271,7 +271,7 @@ impl Core {
             TransferStep::Pause
                 if state.guests_of(&instance.app).iter().any(|it| it.app.is_job_run()) =>
             {
-                "has volumes that a command before a release uses; try again after that"
+                "has volumes that a migration uses; try again after that"
             }
             TransferStep::Switch(_)
                 if !instance.is_stopped()

@@ -19,7 +19,7 @@ const URGENCY = ["bad", "warn", "good", "idle"];
 /** @type {import("../parts/table.js").Column<Row>[]} */
 const COLUMNS = [
   {
-    title: "Name",
+    title: "Domain",
     kind: "wide",
     cell: ({ name, tone, advice }) =>
       html`<strong>${name}</strong>${advice && html`<div class="reason ${tone}">${withCommands(advice)}</div>`}`,
@@ -56,7 +56,7 @@ function certificateTable({ certificates, notices }) {
   if (certificates.length === 0) return gaps.length > 0 ? gaps : setup();
   const rows = rowsOf(certificates).filter(({ name }) => matches(name, parameter("q")));
   return html`${gaps}<section class="card certificates">
-    <div class="toolbar">${tableSearch("Filter by name")}</div>
+    <div class="toolbar">${tableSearch("Filter by domain")}</div>
     ${pagedTable("Certificates", COLUMNS, pageOf(rows), empty("search", "No certificate matches"))}
   </section>`;
 }
@@ -88,7 +88,7 @@ function rowsOf(certificates) {
  */
 function conditionOf({ isAcme, expiresAt, error }) {
   const replace = "Replace it in `mesoform_balancer_certificates`, and run `mesoform up`";
-  const advice = error ?? (isAcme ? "It is ordered once an instance behind this name listens" : replace);
+  const advice = error ?? (isAcme ? "It is ordered once an instance behind this domain listens" : replace);
   if (!expiresAt)
     return error ? { tone: "bad", state: "order failed", advice } : { tone: "idle", state: "not issued", advice };
   const seconds = secondsUntil(expiresAt);

@@ -299,7 +299,7 @@ function routes(fields) {
   const options = { "": "The cluster's default", true: "Everyone", false: "Only the cluster" };
   return html`<div class="fields">
     ${fields.select("Reachable by", exposure, options, (value) => fields.draft.set(exposure, value || undefined))}
-    ${fields.text("Host names", ["labels", "HAPROXY_0_VHOST"], { placeholder: "example.com,www.example.com" })}
+    ${fields.text("Domains", ["labels", "HAPROXY_0_VHOST"], { placeholder: "example.com,www.example.com" })}
     ${fields.text("Path prefix", ["labels", "HAPROXY_0_PATH"], { placeholder: "/" })}
   </div>`;
 }
