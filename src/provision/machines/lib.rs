@@ -4,7 +4,7 @@
 //! remote hosts, with the inventory and the ssh_config in the folder.
 //!
 //! To add a backend: implement [`Backend`] in a module of its own, add it to [`BackendKind`] and
-//! [`Folder::backend`], and describe it in `docs/start/local-machines.md`.
+//! [`Folder::backend`], and describe it in `docs/provision/local-machines.md`.
 
 mod backend;
 mod error;
