@@ -132,7 +132,7 @@
 
     - name: Name hosts without a known firewall
       ansible.builtin.debug:
-        msg: No firewall was found. If this host has its own rules of nftables, open the ports of docs/operate/security.md there.
+        msg: No firewall was found. If this host has its own rules of nftables, open the ports of docs/reference/ports.md there.
       when: firewall.stdout == 'none'
 
   handlers:

@@ -1,6 +1,6 @@
 //! The risks of a change: requests that somebody may mean, but that are usually accidents.
 //!
-//! To add a kind, name it here, report it where the change is planned, and list it in `docs/operate/safeguards.md`.
+//! To add a kind, name it here, report it where the change is planned, and list it in `docs/reference/risks.md`.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

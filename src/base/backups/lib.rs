@@ -1,5 +1,5 @@
 //! The files of scheduled backups, in S3 or in a folder. The leading scheduler writes them, and the command line reads
-//! them. `docs/operate/backups.md` has the layout.
+//! them. `docs/reference/backups.md` has the layout.
 
 mod catalog;
 mod client;

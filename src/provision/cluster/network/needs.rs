@@ -1,4 +1,4 @@
-//! Which host connects to which port of which other host. `docs/operate/security.md` has the same list.
+//! Which host connects to which port of which other host. `docs/reference/ports.md` has the same list.
 
 use crate::{ClusterSpec, HostSpec, Service};
 use mesoform_settings::ResourceSettings;
