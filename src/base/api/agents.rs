@@ -85,6 +85,8 @@ pub struct JoinedAgent {
     pub address: std::net::IpAddr,
     /// A public key of its sshd, as in `known_hosts`.
     pub host_key: Option<String>,
+    #[serde(default)]
+    pub joined_at: crate::Timestamp,
     /// It is connected, or has persistent volumes. Otherwise its machine may be gone for good.
     pub is_expected: bool,
 }

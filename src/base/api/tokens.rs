@@ -27,6 +27,10 @@ pub const JOIN_TOKEN: &str = "@join";
 pub struct JoinTokenRequest {
     /// The fingerprint of the cluster's CA. The token ends when that CA is replaced.
     pub ca: String,
+    /// The value for the token, if there is none. `mesoform restore` passes the token that was valid just before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "Option<String>"))]
+    pub token: Option<Secret>,
 }
 
 /// The client, and what it may do.

@@ -54,7 +54,10 @@ pub async fn add(builder: SpecBuilder, options: &InventoryOptions) -> anyhow::Re
     }
     let mut agents = ask_masters(options).await.unwrap_or_default();
     for old in copy.agents.iter().filter(|_| copy.ca == ca) {
-        if agents.iter().all(|agent| agent.host != old.host && agent.address != old.address) {
+        let is_rival = |agent: &JoinedAgent| agent.host == old.host || agent.address == old.address;
+        // After a restore, the masters may list the machine that this one has replaced.
+        if agents.iter().all(|agent| !is_rival(agent) || agent.joined_at < old.joined_at) {
+            agents.retain(|agent| !is_rival(agent));
             agents.push(JoinedAgent { is_expected: false, ..old.clone() });
         }
     }
@@ -80,9 +83,21 @@ pub async fn add(builder: SpecBuilder, options: &InventoryOptions) -> anyhow::Re
     Ok(builder)
 }
 
+/// The agents that the last command has found.
+pub fn remembered(folder: &Path) -> Vec<JoinedAgent> {
+    let copy = read_copy(folder);
+    if fingerprint(folder).is_some_and(|ca| ca == copy.ca) { copy.agents } else { Vec::new() }
+}
+
 async fn ask_masters(options: &InventoryOptions) -> Option<Vec<JoinedAgent>> {
     let client = ApiClient::new(&options.api(OutputOptions::DEFAULT)).await.ok()?;
-    Some(timeout(LIST_TIMEOUT, client.ask(ListJoinedAgents.call())).await.ok()?.ok()?.agents)
+    Some(
+        timeout(LIST_TIMEOUT, client.ask(ListJoinedAgents.call().with("probe", true)))
+            .await
+            .ok()?
+            .ok()?
+            .agents,
+    )
 }
 
 /// The inventory has priority.
@@ -101,7 +116,8 @@ async fn runs_mesoform(host: &HostSpec) -> Option<bool> {
     Some(connection.exec(&test, b"").await.ok()?.exit.success())
 }
 
-fn fingerprint(folder: &Path) -> Option<String> {
+/// The fingerprint of the cluster's CA.
+pub fn fingerprint(folder: &Path) -> Option<String> {
     let roots = Root::all(&std::fs::read_to_string(folder.join("ca.crt")).ok()?);
     roots.into_iter().max_by_key(|root| root.generation).map(|root| root.fingerprint)
 }

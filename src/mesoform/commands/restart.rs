@@ -44,6 +44,7 @@ pub async fn run(mut args: RestartArgs) -> anyhow::Result<Exit> {
     let observer = render::observer(args.output);
     let scope = crate::commands::joined_agents::scope(&args.hosts, &*observer).await?;
     let (cluster, folder) = (scope.spec.name.clone(), scope.spec.state_dir.clone());
+    let admits_agents = !scope.spec.options.joining.networks.is_empty();
     let settings = RunSettings::new(OperatorDirUse::MustExist).with_timeout(args.timeout);
     let run = scope.run(&args.hosts, observer.clone(), settings)?;
     let mut run = run.with_majority_loss(args.majority.allow_majority_loss);
@@ -74,6 +75,10 @@ pub async fn run(mut args: RestartArgs) -> anyhow::Result<Exit> {
     // Ends the live progress.
     drop(run);
     drop(observer);
+    if admits_agents && args.force_new_cluster.is_some() {
+        let cure = super::restore::joining::cure(&args.hosts.for_messages());
+        super::session::print_warning(args.output, &cure);
+    }
     let object = json!({
         "event": "summary", "service": args.service, "hosts": summary.hosts,
         "changed": summary.changed, "unreachable": summary.unreachable, "millis": summary.millis(),

@@ -16,7 +16,9 @@ use anyhow::{Context as _, ensure};
 use mesoform_api::Route as _;
 use mesoform_api::backups::BACKUP_SECRET;
 use mesoform_api::risks::{OpenRisks, Risk, RiskKind};
-use mesoform_api::routes::{ForgetJoinedAgent, ListSecrets, ListTokens, RevokeToken};
+use mesoform_api::routes::{
+    Drain, ForgetHost, ForgetJoinedAgent, ListSecrets, ListTokens, RevokeToken, Undrain,
+};
 use mesoform_api::tokens::{Access, JOIN_TOKEN, TokenInfo};
 use mesoform_cluster::HealthProblem;
 use mesoform_cluster::{
@@ -61,13 +63,22 @@ pub async fn run(args: RotateArgs) -> anyhow::Result<Exit> {
         None => steps.begin().await?,
     };
     for host in &expelled {
-        steps.client().await?.ask(ForgetJoinedAgent.at(&[host])).await.context(UNFINISHED)?;
+        let client = steps.client().await?;
+        client.ask(ForgetJoinedAgent.at(&[host])).await.context(UNFINISHED)?;
+        // It gets no further tasks, and its loss sends no alert. This fails if the agent is gone already.
+        let _ = client.ask(Drain.at(&[host])).await;
     }
     let (summary, revoked) = tokio::select! {
         biased;
         _ = tokio::signal::ctrl_c() => return Err(CommandError::Interrupted(format!("interrupted; {UNFINISHED}")).into()),
         result = steps.complete(&mut rotation) => result.context(UNFINISHED)?,
     };
+    for host in &expelled {
+        let client = steps.client().await.context(UNFINISHED)?;
+        if client.ask(ForgetHost.at(&[host])).await.is_ok() {
+            let _ = client.ask(Undrain.at(&[host])).await;
+        }
+    }
     let old_keys = rotation.finish()?;
     let remaining = remaining(spec, &summary, &args.hosts.for_messages());
     let mut text = format!(

@@ -3,13 +3,14 @@
 
 use crate::list::TokenError;
 use jiff::Timestamp;
-use mesoform_api::tokens::{Access, CreatedToken, JOIN_TOKEN, TokenInfo};
-use mesoform_coordination::{CasResult, Coordination, Entry};
+use mesoform_api::tokens::{Access, CreatedToken, JOIN_TOKEN, JoinTokenRequest, TokenInfo};
+use mesoform_coordination::{CasResult, Coordination, Entry, Position};
 use mesoform_http::TokenDigest;
 use serde::{Deserialize, Serialize};
 
 const KEY: &str = "/mesoform/join-token";
 const PREFIX: &str = "mfj_";
+const TOKEN_BYTES: usize = 24;
 
 #[derive(Debug, Clone)]
 pub struct JoinTokenStore(pub Coordination);
@@ -19,8 +20,18 @@ pub struct JoinTokenStore(pub Coordination);
 struct StoredToken {
     token: String,
     created: Timestamp,
-    /// The fingerprint of the CA. So a backup from before a rotation brings no valid token back.
+    /// The fingerprint of the CA, so that a rotation ends the token.
     ca: String,
+    /// The id of the quorum. A restored one has another id, so a backup brings no revoked token back.
+    #[serde(default)]
+    quorum: u64,
+}
+
+/// The result of a read.
+struct Current {
+    entry: Option<Entry>,
+    quorum: u64,
+    token: Option<StoredToken>,
 }
 
 impl StoredToken {
@@ -36,33 +47,43 @@ impl JoinTokenStore {
     /// # Errors
     /// The quorum does not answer.
     pub async fn is_valid(&self, token: &str, ca: &str) -> Result<bool, String> {
-        let (_, stored) = self.read().await.map_err(|error| error.to_string())?;
+        let stored = self.read().await.map_err(|error| error.to_string())?.token;
         let digest = |text: &str| TokenDigest::of(text.as_bytes());
         Ok(stored.is_some_and(|stored| stored.ca == ca && digest(&stored.token) == digest(token)))
     }
 
     pub(crate) async fn info(&self) -> Result<Option<TokenInfo>, TokenError> {
-        Ok(self.read().await?.1.as_ref().map(StoredToken::info))
+        Ok(self.read().await?.token.as_ref().map(StoredToken::info))
     }
 
-    pub(crate) async fn ensure(&self, ca: &str) -> Result<CreatedToken, TokenError> {
-        let (entry, mut stored) = self.read().await?;
-        if stored.as_ref().is_none_or(|stored| stored.ca != ca) {
-            let token = format!("{PREFIX}{}", hex::encode(rand::random::<[u8; 24]>()));
-            let now = Timestamp::now();
-            let created = Timestamp::from_second(now.as_second()).unwrap_or(now);
-            stored = self
-                .replace(entry, Some(StoredToken { token, created, ca: ca.to_owned() }))
-                .await?;
-        }
+    pub(crate) async fn ensure(
+        &self,
+        request: &JoinTokenRequest,
+    ) -> Result<CreatedToken, TokenError> {
+        let current = self.read().await?;
+        let stored = match &current.token {
+            Some(stored) if stored.ca == request.ca => current.token,
+            _ => {
+                let token = match &request.token {
+                    Some(token) if is_well_formed(token.expose()) => token.expose().to_owned(),
+                    Some(_) => return Err(TokenError::InvalidJoinToken),
+                    None => format!("{PREFIX}{}", hex::encode(rand::random::<[u8; TOKEN_BYTES]>())),
+                };
+                let now = Timestamp::now();
+                let created = Timestamp::from_second(now.as_second()).unwrap_or(now);
+                let (ca, quorum) = (request.ca.clone(), current.quorum);
+                self.replace(&current, Some(StoredToken { token, created, ca, quorum })).await?
+            }
+        };
         let stored = stored.ok_or_else(changed_meanwhile)?;
         Ok(CreatedToken { info: stored.info(), token: stored.token.into() })
     }
 
     pub(crate) async fn revoke(&self) -> Result<TokenInfo, TokenError> {
-        let (entry, stored) = self.read().await?;
-        let revoked = stored.ok_or_else(|| TokenError::Unknown(JOIN_TOKEN.to_owned()))?;
-        match self.replace(entry, None).await? {
+        let current = self.read().await?;
+        let revoked = current.token.as_ref();
+        let revoked = revoked.ok_or_else(|| TokenError::Unknown(JOIN_TOKEN.to_owned()))?;
+        match self.replace(&current, None).await? {
             None => Ok(revoked.info()),
             Some(_) => Err(changed_meanwhile()),
         }
@@ -71,27 +92,35 @@ impl JoinTokenStore {
     /// Returns what is stored afterwards, which another client may have written.
     async fn replace(
         &self,
-        old: Option<Entry>,
+        old: &Current,
         new: Option<StoredToken>,
     ) -> Result<Option<StoredToken>, TokenError> {
         let json = serde_json::to_string(&new).unwrap_or_default();
-        match self.0.compare_and_swap(KEY, json, old.as_ref(), Vec::new()).await? {
+        match self.0.compare_and_swap(KEY, json, old.entry.as_ref(), Vec::new()).await? {
             CasResult::Done => Ok(new),
-            CasResult::Conflict(current) => parse(current.as_ref()),
+            CasResult::Conflict(current) => parse(current.as_ref(), old.quorum),
         }
     }
 
-    async fn read(&self) -> Result<(Option<Entry>, Option<StoredToken>), TokenError> {
-        let entry = self.0.get(KEY).await?;
-        let stored = parse(entry.as_ref())?;
-        Ok((entry, stored))
+    async fn read(&self) -> Result<Current, TokenError> {
+        let (entries, Position { quorum_id: quorum, .. }) = self.0.list(KEY).await?;
+        let entry = entries.into_iter().find(|entry| entry.key == KEY);
+        Ok(Current { token: parse(entry.as_ref(), quorum)?, entry, quorum })
     }
 }
 
-fn parse(entry: Option<&Entry>) -> Result<Option<StoredToken>, TokenError> {
-    let stored = entry.map_or(Ok(None), |entry| serde_json::from_slice(&entry.value));
+fn parse(entry: Option<&Entry>, quorum: u64) -> Result<Option<StoredToken>, TokenError> {
+    let stored: Result<Option<StoredToken>, _> =
+        entry.map_or(Ok(None), |entry| serde_json::from_slice(&entry.value));
     // The parser's message could contain a part of the token.
-    stored.map_err(|_| TokenError::Unreadable(format!("{JOIN_TOKEN} has an unknown format")))
+    let stored = stored
+        .map_err(|_| TokenError::Unreadable(format!("{JOIN_TOKEN} has an unknown format")))?;
+    Ok(stored.filter(|stored| stored.quorum == quorum))
+}
+
+fn is_well_formed(token: &str) -> bool {
+    let bytes = token.strip_prefix(PREFIX).and_then(|digits| hex::decode(digits).ok());
+    bytes.is_some_and(|bytes| bytes.len() == TOKEN_BYTES)
 }
 
 fn changed_meanwhile() -> TokenError {

@@ -43,6 +43,8 @@ pub(crate) enum TokenError {
     InvalidPrefix,
     #[error("only `mesoform render --lasting` creates the token with which agents join")]
     JoinAccess,
+    #[error("`token` is not a value that this route has returned; omit it to get a new token")]
+    InvalidJoinToken,
     #[error("a token `{0}` exists; choose another name, or first run `mesoform token revoke {0}`")]
     Exists(String),
     #[error("there is no token {0:?}; `mesoform token list` shows the names")]

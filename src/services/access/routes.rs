@@ -69,7 +69,7 @@ async fn ensure_join_token(
     State(store): State<Arc<TokenStore>>,
     Json(request): Json<JoinTokenRequest>,
 ) -> Result<Response, TokenError> {
-    let token = store.join_token().ensure(&request.ca).await?;
+    let token = store.join_token().ensure(&request).await?;
     Ok(([(header::CACHE_CONTROL, "no-store")], Json(token)).into_response())
 }
 
@@ -86,6 +86,7 @@ impl IntoResponse for TokenError {
             Self::InvalidName(_)
             | Self::ReservedName(_)
             | Self::InvalidPrefix
+            | Self::InvalidJoinToken
             | Self::JoinAccess
             | Self::AlreadyExpired(_) => StatusCode::UNPROCESSABLE_ENTITY,
             Self::Exists(_) | Self::TooMany => StatusCode::CONFLICT,

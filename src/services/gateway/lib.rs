@@ -31,3 +31,4 @@ pub use error::{ApiError, GatewayError};
 pub use forwarding::{Destination, Forwarded};
 pub use gateway::Gateway;
 pub use proxy::{Proxy, ProxyRequest};
+pub use routes::refuse_tokens;

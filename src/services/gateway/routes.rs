@@ -9,11 +9,13 @@ use axum::body::to_bytes;
 use axum::extract::{Path, RawQuery, Request, State};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{delete, get};
+use axum::routing::{delete, get, put};
 use axum::{Json, Router};
 use http::{HeaderValue, StatusCode, header};
 use mesoform_api::Route as _;
-use mesoform_api::routes::{ForgetJoinedAgent, ListJoinedAgents, ListReservations};
+use mesoform_api::routes::{
+    AddJoinedAgents, ForgetJoinedAgent, ListJoinedAgents, ListReservations,
+};
 use mesoform_api::routes::{ListAgents, ListFrameworks, ListTasks, ShowAgent, ShowTask};
 use mesoform_api::routes::{ListUsage, ShowHealth, WatchChanges};
 use mesoform_http::Caller;
@@ -42,7 +44,9 @@ impl Gateway {
         ] {
             views = views.route(path, get(relay_to_master));
         }
-        let views = views.route(ForgetJoinedAgent::PATH, delete(relay_to_master));
+        let views = views
+            .route(AddJoinedAgents::PATH, put(relay_to_master).route_layer(from_fn(refuse_tokens)))
+            .route(ForgetJoinedAgent::PATH, delete(relay_to_master));
         let routes = self.common_routes().merge(views.with_state(self.clone()));
         self.restrict(routes).merge(mesoform_ui::router(StartPage::Apps))
     }
@@ -88,6 +92,18 @@ fn check_role(request: &Request) -> Result<(), ApiError> {
         None => Err("the caller is unknown".to_owned()),
     };
     checked.map_err(|cause| ApiError::new(StatusCode::FORBIDDEN, cause))
+}
+
+/// A layer for routes that need the admin password or a certificate.
+///
+/// # Errors
+/// The caller has a token.
+pub async fn refuse_tokens(request: Request, next: Next) -> Result<Response, ApiError> {
+    if matches!(request.extensions().get(), Some(Caller::Token(_))) {
+        let message = "this route requires the admin password or the operator's certificate";
+        return Err(ApiError::new(StatusCode::FORBIDDEN, message.to_owned()));
+    }
+    Ok(next.run(request).await)
 }
 
 async fn show_changes(State(gateway): Shared) -> Response {

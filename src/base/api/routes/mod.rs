@@ -121,6 +121,8 @@ const FRAMEWORK: Parameters = &[("framework", "the id of the task's framework")]
 const FORCE: Parameters = &[("force", "`true` overrides a running deployment")];
 const WIPE: Parameters = &[("wipe", "`true` also deletes the persistent volumes")];
 const DRY_RUN: Parameters = &[("dryRun", "`true`: only say what would change")];
+const PROBE: Parameters =
+    &[("probe", "`true`: count an agent as connected only if its port answers at this moment")];
 const CANARY: Parameters =
     &[("canary", "the percentage of requests that the new version gets until it is promoted")];
 const ROLLBACK: Parameters = &[(
@@ -184,6 +186,10 @@ const COMMAND: Parameters = &[
     ("rows", "the height of the terminal"),
     ("columns", "the width of the terminal"),
 ];
+const PROCESS: Parameters = &[
+    ("user", "`USER[:GROUP]`, as names or numbers; only in a container"),
+    ("workdir", "the working directory"),
+];
 const VOLUME: Parameters = &[
     ("path", "the `containerPath` of a volume"),
     (
@@ -210,6 +216,8 @@ const DESTINATION: Parameters = &[
     ("avoid", "a host that must not be chosen; can be repeated"),
 ];
 const PORT: Parameters = &[("port", "the port in the task; required")];
+const PORT_CHECK: Parameters =
+    &[("dryRun", "`true`: only check that the task listens at the port")];
 
 // The first route that matches a request counts. A `Value` is JSON of Marathon, Mesos or Chronos.
 routes! {
@@ -350,8 +358,12 @@ routes! {
     ReadRequests: GET "/mesoform/requests" [REQUESTS], Full, () => 200 Json requests::RequestLog;
     /// Runs a command in a task. The request needs the header `Upgrade: mesoform-exec`.
     Exec: POST "/mesoform/exec" [TARGET, COMMAND], Full, () => 101 Empty ();
+    /// Runs a command like `/mesoform/exec`, with another user, working directory or further variables.
+    ExecCustom: POST "/mesoform/exec/custom" [TARGET, COMMAND, PROCESS], Full, tasks::CommandVariables => 101 Empty ();
     /// Connects to a port of a task. The request needs the header `Upgrade: mesoform-tcp`.
     Connect: POST "/mesoform/connect" [TARGET, PORT], Full, () => 101 Empty ();
+    /// Connects to any TCP port at which an instance listens. The request needs the header `Upgrade: mesoform-forward`.
+    Forward: POST "/mesoform/forward" [TARGET, PORT, PORT_CHECK], Full, () => 101 Empty ();
 
     /// The hosts that are drained.
     ListDrains: GET "/mesoform/drained", ReadFiltered, () => 200 Json drain::DrainList;
@@ -416,7 +428,9 @@ routes! {
     /// The token for lasting user data. It is created if there is none.
     EnsureJoinToken: PUT "/mesoform/join-token", Operator, tokens::JoinTokenRequest => 200 Json tokens::CreatedToken;
     /// The agents that have joined with it and were not in the inventory, until a day after their loss.
-    ListJoinedAgents: GET "/mesoform/joined-agents", Read, () => 200 Json agents::JoinedAgentList;
+    ListJoinedAgents: GET "/mesoform/joined-agents" [PROBE], Read, () => 200 Json agents::JoinedAgentList;
+    /// After a restore: adds the agents that have joined since the backup, and ends the drains of their predecessors.
+    AddJoinedAgents: PUT "/mesoform/joined-agents", Operator, agents::JoinedAgentList => 200 Json agents::JoinedAgentList;
     /// Takes an agent from that list, so that commands no longer log in to its host.
     ForgetJoinedAgent: DELETE "/mesoform/joined-agents/{host}", Full, () => 200 Json agents::JoinedAgentList;
 }

@@ -25,6 +25,11 @@ pub async fn run(mut args: BackupArgs) -> anyhow::Result<Exit> {
     }
     let observer = render::observer(output);
     let scope = Scope::of(&args.hosts, &*observer).await?;
+    // The lasting token is in the backup, so the folder is protected even before it becomes a checkout.
+    let hide = match scope.spec.options.joining.networks[..] {
+        [] => mesoform_files::hide_if_in_checkout,
+        _ => mesoform_files::hide_from_git,
+    };
     let settings = RunSettings::new(OperatorDirUse::MayBeMissing);
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?;
     let target = follow_symlink(&file)?;
@@ -36,7 +41,7 @@ pub async fn run(mut args: BackupArgs) -> anyhow::Result<Exit> {
     drop(run);
     drop(observer);
     let info = save(partial_file, &target, &host)?;
-    mesoform_files::hide_if_in_checkout(&target).context("cannot keep the backup out of git")?;
+    hide(&target).context("cannot keep the backup out of git")?;
     match output.output {
         OutputFormat::Json => render::json_line(&json!({
             "event": "summary", "file": file.display().to_string(), "host": host, "about": info,

@@ -43,7 +43,7 @@ pub async fn run(
     };
 
     let client = ApiClient::new(&hosts.api(OutputOptions::DEFAULT)).await?;
-    let request = JoinTokenRequest { ca: root.fingerprint.clone() };
+    let request = JoinTokenRequest { ca: root.fingerprint.clone(), token: None };
     let token = match client.ask(EnsureJoinToken.call().body(&request)).await {
         Err(error) if error.downcast_ref::<ErrorResponse>().is_some_and(|it| it.status == 404) => {
             bail!("the cluster has an older version of mesoform; first run {up}")

@@ -1,5 +1,6 @@
 //! `mesoform restore`: the `quorum` from a file; from a scheduled backup, also what the cluster then lacks.
 
+pub(super) mod joining;
 mod quorum;
 mod tokens;
 

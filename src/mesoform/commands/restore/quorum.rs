@@ -1,6 +1,8 @@
+use super::joining;
 use crate::cli::RestoreArgs;
 use crate::commands::confirm::{Confirmation, confirm};
 use crate::commands::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
+use crate::commands::session::print_warning;
 use crate::commands::warnings;
 use crate::exit::Exit;
 use crate::formats;
@@ -12,6 +14,7 @@ use mesoform_quorum::{BackupInfo, check_backup};
 use serde_json::json;
 use std::fs::File;
 use std::path::Path;
+use std::sync::OnceLock;
 
 /// `mesoform restore`: starts a new quorum (key-value store) with the data of a backup.
 pub async fn run(args: &RestoreArgs, file: &Path) -> anyhow::Result<Exit> {
@@ -22,10 +25,22 @@ pub async fn run(args: &RestoreArgs, file: &Path) -> anyhow::Result<Exit> {
     let cluster = scope.spec.name.clone();
     let rotation = mesoform_cluster::Rotation::last(&scope.spec.state_dir);
     check_cluster_name(args, &info, &cluster)?;
+    let (api, folder) = (args.hosts.api(args.output), scope.spec.state_dir.clone());
+    let admits_agents = !scope.spec.options.joining.networks.is_empty();
+    let join_token = OnceLock::new();
     let settings = RunSettings::new(OperatorDirUse::Create).with_timeout(args.timeout);
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?.with_binaries(binaries);
     let confirm_restore = async |preview: &RestorePreview| {
-        args.yes || confirm(confirmation(&cluster, &info, preview)).await
+        let is_confirmed = args.yes || confirm(confirmation(&cluster, &info, preview)).await;
+        // As late as possible, since a colleague may revoke it. `--keep-token` ends all tokens that it does not name.
+        if is_confirmed
+            && admits_agents
+            && args.keep_token.is_empty()
+            && let Some(token) = joining::read_token(&api, &folder).await
+        {
+            let _ = join_token.set(token);
+        }
+        is_confirmed
     };
     let without = args.without.iter().cloned().collect();
     let options = RestoreOptions { overwrite: args.overwrite, without };
@@ -36,14 +51,27 @@ pub async fn run(args: &RestoreArgs, file: &Path) -> anyhow::Result<Exit> {
     // Ends the live progress.
     drop(run);
     drop(observer);
+    let rotation_end = rotation.as_ref().and_then(|rotation| rotation.ended_at);
+    let precedes_rotation =
+        rotation_end.is_some_and(|end| info.created_at < end.as_second().unsigned_abs());
+    if precedes_rotation {
+        let warning = "the backup is from before `mesoform rotate`, so all secrets have their values of that time; change them again";
+        print_warning(args.output, warning);
+    }
     if let Some(rotation) = rotation {
-        if rotation.ended_at.is_some_and(|end| info.created_at < end.as_second().unsigned_abs()) {
-            let warning = "the backup is from before `mesoform rotate`, so all secrets have their values of that time; change them again";
-            crate::commands::session::print_warning(args.output, warning);
-        }
-        crate::commands::rotate::revoke_again(&rotation, &args.hosts.api(args.output)).await;
+        crate::commands::rotate::revoke_again(&rotation, &api).await;
     }
     super::tokens::review(args).await?;
+    if admits_agents {
+        let cure = joining::cure(&args.hosts.for_messages());
+        match join_token.get() {
+            Some(token) => joining::store_token(&api, token).await.context(cure)?,
+            None => print_warning(args.output, &cure),
+        }
+        joining::update_agents(&api, &folder, precedes_rotation).await.context(
+            "the quorum is restored, but its list of the agents that have joined by themselves is outdated; repeat the command",
+        )?;
+    }
     let object = json!({
         "event": "summary", "cluster": cluster, "restored": info, "hosts": summary.hosts,
         "changed": summary.changed, "unreachable": summary.unreachable, "millis": summary.millis(),

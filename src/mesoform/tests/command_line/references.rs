@@ -203,6 +203,7 @@ async fn the_answers_of_all_routes_match_the_openapi_document() {
         ("DELETE secrets/shop/password", None),
         ("PUT join-token", Some(json!({ "ca": "00" }))),
         ("GET joined-agents", None),
+        ("PUT joined-agents", Some(json!({ "agents": [] }))),
         ("DELETE joined-agents/a1", None),
         ("DELETE tokens/reader", None),
     ] {

@@ -3,7 +3,7 @@
 use super::join::{
     JoinError, JoinFiles, check_rate, read, refuse, run_blocking, sign, unavailable,
 };
-use crate::joined_agents::{JoinedAgents, Member};
+use crate::joined_agents::{JoinedAgents, Member, is_host_key};
 use axum::body::{Body, Bytes};
 use axum::extract::{ConnectInfo, RawQuery, State};
 use axum::response::{IntoResponse as _, Response};
@@ -23,8 +23,6 @@ use std::sync::{Arc, Mutex};
 use tokio_util::io::ReaderStream;
 
 const CHUNK_BYTES: usize = 256 << 10;
-/// That of an RSA key with 4,096 bits has 724.
-const MAX_HOST_KEY_BYTES: usize = 800;
 
 pub struct LastingJoin {
     agents: JoinedAgents,
@@ -105,14 +103,6 @@ impl LastingJoin {
         })
         .await
     }
-}
-
-/// The type and the Base64 of a key, and nothing else: operators put it into a line of `known_hosts`.
-fn is_host_key(text: &str) -> bool {
-    let is_word =
-        |word: &str| word.chars().all(|c| c.is_ascii_alphanumeric() || "+/=-".contains(c));
-    text.len() <= MAX_HOST_KEY_BYTES
-        && text.split_once(' ').is_some_and(|(kind, key)| is_word(kind) && is_word(key))
 }
 
 /// The parser's error is not shown, since it could contain a part of the token.

@@ -1,6 +1,7 @@
 //! Asks the leaders which agents are alive, and which have volumes.
 
 use super::members::AgentFacts;
+use futures::future::join_all;
 use jiff::Timestamp;
 use mesoform_api::Route as _;
 use mesoform_api::agents::{AgentList, AgentRow, AgentState};
@@ -8,7 +9,11 @@ use mesoform_api::routes::{ListAgents, ListReservations, ListVolumes, ShowStatus
 use mesoform_api::status::MasterStatus;
 use mesoform_api::volumes::{Reservations, VolumeList, VolumeState};
 use mesoform_gateway::{ApiError, Gateway};
+use std::time::Duration;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
 
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 const PAGE_SIZE: usize = 1000;
 /// The label with which the scheduler marks its volumes.
 const APP_LABEL: &str = "marathon_app_id";
@@ -21,7 +26,7 @@ pub async fn collect(gateway: &Gateway) -> Result<AgentFacts, ApiError> {
     for agent in agents {
         let host = agent.host.to_ascii_lowercase();
         if agent.state == AgentState::Active && !drained.contains(&agent.host) {
-            facts.connected.insert(host.clone());
+            facts.connected.insert(host.clone(), agent.address);
         }
         if agent.state != AgentState::Unreachable {
             facts.alive.insert(host);
@@ -32,6 +37,22 @@ pub async fn collect(gateway: &Gateway) -> Result<AgentFacts, ApiError> {
         }
     }
     Ok(facts)
+}
+
+/// Takes those of `hosts` from `facts.connected` whose port does not answer. A deleted machine closes no connection, so its
+/// agent seems connected for some seconds.
+pub async fn probe(facts: &mut AgentFacts, hosts: Vec<String>) {
+    let probes = hosts.into_iter().filter_map(|host| {
+        let address = facts.connected.get(&host)?.clone()?;
+        Some(async move {
+            let connection = timeout(PROBE_TIMEOUT, TcpStream::connect(address)).await;
+            (!matches!(connection, Ok(Ok(_)))).then_some(host)
+        })
+    });
+    let probes = Vec::from_iter(probes);
+    for host in join_all(probes).await.into_iter().flatten() {
+        facts.connected.remove(&host);
+    }
 }
 
 async fn agents(gateway: &Gateway) -> Result<Vec<AgentRow>, ApiError> {

@@ -35,8 +35,8 @@ pub struct Member {
 pub struct AgentFacts {
     /// The agents that have not timed out.
     pub alive: BTreeSet<String>,
-    /// Without the drained ones, whose machines may be deleted at any moment.
-    pub connected: BTreeSet<String>,
+    /// With `host:port` of their APIs. Without the drained agents, whose machines may be deleted at any moment.
+    pub connected: BTreeMap<String, Option<String>>,
     pub lost_at: BTreeMap<String, Timestamp>,
     pub with_volumes: BTreeSet<String>,
 }
@@ -86,6 +86,22 @@ impl Members {
         Ok(true)
     }
 
+    /// Records an agent that a restored backup lacks. Returns false if it or its successor is known.
+    pub fn add_if_newer(&mut self, agent: &JoinedAgent) -> bool {
+        let (name, joined_at) = (agent.host.to_ascii_lowercase(), agent.joined_at.into());
+        let is_rival =
+            |other: &String, old: &Member| *other == name || old.address == agent.address;
+        let is_known =
+            self.0.iter().any(|(other, old)| is_rival(other, old) && old.joined_at >= joined_at);
+        if is_known || self.0.len() >= MAX_MEMBERS {
+            return false;
+        }
+        self.0.retain(|other, old| !is_rival(other, old));
+        let (address, keys, host_key) = (agent.address, String::new(), agent.host_key.clone());
+        self.0.insert(name, Member { address, keys, host_key, joined_at, is_in_inventory: false });
+        true
+    }
+
     pub fn forget(&mut self, name: &str) -> bool {
         self.0.remove(&name.to_ascii_lowercase()).is_some()
     }
@@ -102,7 +118,8 @@ impl Members {
             host: name.clone(),
             address: member.address,
             host_key: member.host_key.clone(),
-            is_expected: facts.connected.contains(name) || facts.with_volumes.contains(name),
+            joined_at: member.joined_at.into(),
+            is_expected: facts.connected.contains_key(name) || facts.with_volumes.contains(name),
         };
         current.map(describe).collect()
     }
@@ -162,6 +179,23 @@ mod tests {
             assert_eq!(admit(name, new(3), &lost(2)), "Ok(true)");
         }
         assert_eq!(admit("a1", machine(1, "new", 1), &unknown), "Ok(true)");
+    }
+
+    #[test]
+    fn a_restored_record_yields_only_to_a_later_machine() {
+        let agent = |host: &str, number, minute| JoinedAgent {
+            host: host.to_owned(),
+            address: IpAddr::from([10, 0, 0, number]),
+            host_key: Some("new".to_owned()),
+            joined_at: at(minute).into(),
+            is_expected: false,
+        };
+        assert!(!members().add_if_newer(&agent("a1", 1, 0)));
+        for (host, number) in [("a1", 1), ("a1", 2), ("a2", 1)] {
+            let (mut members, later) = (members(), agent(host, number, 5));
+            assert!(members.add_if_newer(&later));
+            assert_eq!(members.unlisted(&AgentFacts::default(), at(6)), [later]);
+        }
     }
 
     #[test]

@@ -5,8 +5,9 @@ mod members;
 
 pub use members::Member;
 
-use axum::extract::{Path, State};
-use axum::routing::{delete, get};
+use axum::extract::{Path, Query, State};
+use axum::middleware::from_fn;
+use axum::routing::{delete, get, put};
 use axum::{Json, Router};
 use http::StatusCode;
 use jiff::Timestamp;
@@ -15,16 +16,19 @@ use mesoform_alerts::History;
 use mesoform_api::Route as _;
 use mesoform_api::agents::JoinedAgentList;
 use mesoform_api::monitoring::PastEvent;
-use mesoform_api::routes::{ForgetJoinedAgent, ListJoinedAgents};
+use mesoform_api::routes::{AddJoinedAgents, ForgetJoinedAgent, ListJoinedAgents};
 use mesoform_api::tokens::JOIN_TOKEN;
 use mesoform_coordination::{CasResult, Coordination, Entry};
-use mesoform_gateway::{ApiError, Gateway};
+use mesoform_gateway::{ApiError, Gateway, refuse_tokens};
 use mesoform_identity::LastingRefusal;
+use serde::Deserialize;
 use std::sync::Arc;
 
 const KEY: &str = "/mesoform/master/joined-agents";
 /// The machines of a group join at the same moment.
 const ATTEMPTS: usize = 30;
+/// An RSA key with 4,096 bits has 724.
+const MAX_HOST_KEY_BYTES: usize = 800;
 
 #[derive(Clone)]
 pub struct JoinedAgents {
@@ -37,6 +41,7 @@ impl JoinedAgents {
     pub fn routes(self) -> Router {
         let routes = Router::new()
             .route(ListJoinedAgents::PATH, get(list))
+            .route(AddJoinedAgents::PATH, put(add).route_layer(from_fn(refuse_tokens)))
             .route(ForgetJoinedAgent::PATH, delete(forget));
         self.gateway.restrict(routes.with_state(self.clone()))
     }
@@ -105,13 +110,42 @@ impl JoinedAgents {
     }
 }
 
-async fn list(State(joined): State<JoinedAgents>) -> Result<Json<JoinedAgentList>, ApiError> {
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ProbeQuery {
+    probe: bool,
+}
+
+async fn list(
+    State(joined): State<JoinedAgents>,
+    Query(query): Query<ProbeQuery>,
+) -> Result<Json<JoinedAgentList>, ApiError> {
     let (_, members) = joined.read().await?;
     if members.is_empty() {
         return Ok(Json(JoinedAgentList::default()));
     }
-    let facts = facts::collect(&joined.gateway).await?;
+    let mut facts = facts::collect(&joined.gateway).await?;
+    if query.probe {
+        let agents = members.unlisted(&facts, Timestamp::now());
+        facts::probe(&mut facts, agents.into_iter().map(|agent| agent.host).collect()).await;
+    }
     Ok(Json(JoinedAgentList { agents: members.unlisted(&facts, Timestamp::now()) }))
+}
+
+async fn add(
+    State(joined): State<JoinedAgents>,
+    Json(JoinedAgentList { agents }): Json<JoinedAgentList>,
+) -> Result<Json<JoinedAgentList>, ApiError> {
+    if !agents.iter().flat_map(|agent| &agent.host_key).all(|key| is_host_key(key)) {
+        return Err(ApiError::bad_request("host_key must have the type and the Base64 of a key"));
+    }
+    let (_, mut members) = joined.read().await?;
+    for agent in agents.iter().filter(|agent| members.add_if_newer(agent)).collect::<Vec<_>>() {
+        // A drain in the backup was meant for an earlier machine.
+        joined.gateway.undrain(&agent.host).await?;
+        joined.change(|members| members.add_if_newer(agent)).await?;
+    }
+    list(State(joined), Query(ProbeQuery::default())).await
 }
 
 async fn forget(
@@ -119,7 +153,15 @@ async fn forget(
     Path(host): Path<String>,
 ) -> Result<Json<JoinedAgentList>, ApiError> {
     joined.change(|members| members.forget(&host)).await?;
-    list(State(joined)).await
+    list(State(joined), Query(ProbeQuery::default())).await
+}
+
+/// The type and the Base64 of a key, and nothing else: operators put it into a line of `known_hosts`.
+pub fn is_host_key(text: &str) -> bool {
+    let is_word =
+        |word: &str| word.chars().all(|c| c.is_ascii_alphanumeric() || "+/=-".contains(c));
+    text.len() <= MAX_HOST_KEY_BYTES
+        && text.split_once(' ').is_some_and(|(kind, key)| is_word(kind) && is_word(key))
 }
 
 fn unavailable(cause: impl std::fmt::Display) -> ApiError {
