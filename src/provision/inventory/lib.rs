@@ -80,7 +80,10 @@ pub use literal::stored as python_literal;
 pub use load::{LoadOptions, LoadResult};
 pub use notice::{Notice, NoticeKind};
 pub use origin::{Origin, OriginSource};
-pub use pattern::{LOCALHOST, Selection, inline_pattern_files, matches_glob};
+pub use pattern::{
+    JOINED_GROUP, LOCALHOST, Selection, asks_for_group_of, inline_pattern_files, matches_glob,
+    names_joined_agents,
+};
 pub use source::{Source, decode_text};
 pub use templates::TemplateEngine;
 pub use user_path::expand_env_vars;

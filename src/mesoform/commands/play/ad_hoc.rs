@@ -15,7 +15,7 @@ pub async fn run(args: AdHocArgs) -> anyhow::Result<Exit> {
     // As in Ansible, `group_vars` and `host_vars` of the working directory count.
     let folder = args.playbook_dir.as_deref().unwrap_or(Path::new(""));
     let args = args.play;
-    let setup = Setup::new(&args, &PlaybookArgs::default(), Some(folder))?;
+    let mut setup = Setup::new(&args, &PlaybookArgs::default(), Some(folder))?;
     let playbook = load_ad_hoc(&task, &setup.options.load)?;
     print_warnings(&args, &setup, &playbook);
     if setup.load_options.sources.is_empty()
@@ -25,9 +25,11 @@ pub async fn run(args: AdHocArgs) -> anyhow::Result<Exit> {
             "as in Ansible, only localhost is known without an inventory; add `-i {file}`"
         ));
     }
+    setup.find_joined_agents(&args, &playbook).await?;
     if let Some(play) = playbook.plays.first().filter(|_| args.list_hosts) {
-        let Setup { inventory, options, .. } = &setup;
-        let keywords = PlayKeywords::before_run(play, inventory, options, Lookups::ReadOnly);
+        let inventory = setup.whole_inventory()?;
+        let keywords =
+            PlayKeywords::before_run(play, &inventory, &setup.options, Lookups::ReadOnly);
         let hosts = hosts_of(&keywords).map_err(anyhow::Error::msg)?;
         let lines: String = hosts.iter().map(|host| format!("    {}\n", printable(host))).collect();
         render::print_result(&format!("  hosts ({}):\n{lines}", hosts.len()))?;

@@ -8,7 +8,7 @@ use mesoform_cluster::{
     ClusterSpec, FoundBinaries, HostConnection, OperatorDir, Run, RunEvent, RunObserver,
     RunOptions, connect_hosts, resolve_login,
 };
-use mesoform_inventory::Inventory;
+use mesoform_inventory::{Inventory, JOINED_GROUP};
 use mesoform_playbook::render_inventory;
 use mesoform_playbook::run::Target;
 use mesoform_transport::ignored_ssh_arguments;
@@ -82,6 +82,11 @@ impl Connector {
         self.inventory.connection_of(&host).ok()?.user
     }
 
+    /// An agent that has joined by itself may belong to a thief of the token.
+    pub fn may_get_passwords(&self, host: &str) -> bool {
+        self.inventory.host(host).is_none_or(|host| !host.in_group(JOINED_GROUP))
+    }
+
     pub fn connect(&self, target: &Target) -> Connected {
         let (spec, (sender, connected)) = (self.spec_of(target)?, channel());
         let mut waiting = lock(&self.waiting);
@@ -114,6 +119,9 @@ impl Connector {
             options.password = options.password.take().or_else(|| self.passwords.login.clone());
             options.sudo_password =
                 options.sudo_password.take().or_else(|| self.passwords.root.clone());
+            if !self.may_get_passwords(&target.host) {
+                (options.password, options.sudo_password) = (None, None);
+            }
             // Another address is another machine.
             let keys = self.host_keys.get(&target.host).filter(|_| options.address == address);
             options.host_keys = keys.cloned().unwrap_or_default();

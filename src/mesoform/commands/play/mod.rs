@@ -7,6 +7,7 @@ mod grouped_output;
 mod host;
 mod host_process;
 mod interrupt;
+mod joined;
 mod journal;
 mod list;
 mod log_file;
@@ -27,9 +28,10 @@ use connector::Connector;
 use grouped_output::GroupedOutput;
 pub use host::serve;
 use log_file::LogFile;
+use mesoform_api::agents::JoinedAgent;
 use mesoform_inventory::{
-    AnsibleSettings, BecomeVariables, ExtraVars, Host, Inventory, LoadOptions, PasswordSource,
-    inline_pattern_files,
+    AnsibleSettings, BecomeVariables, ExtraVars, Host, Inventory, JOINED_GROUP, LoadOptions,
+    PasswordSource, inline_pattern_files,
 };
 use mesoform_playbook::run::{
     self as playbook_run, BecomeOptions, Event, Observer, Outcome, RunOptions,
@@ -40,6 +42,7 @@ use mesoform_playbook::{
 use mesoform_provider::counted_hosts;
 use serde_json::{Map, Value, json};
 use sessions::HostSessions;
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -50,9 +53,8 @@ pub async fn run(args: PlayCommandArgs) -> anyhow::Result<Exit> {
     // The name of a playbook in a collection is no file.
     let folder =
         files.playbooks.first().filter(|file| file.exists()).and_then(|file| file.parent());
-    let setup = Setup::new(&args, &files, folder)?;
-    let Setup { inventory, options, .. } = &setup;
-    let playbook = load(&files.playbooks, &options.load)?;
+    let mut setup = Setup::new(&args, &files, folder)?;
+    let playbook = load(&files.playbooks, &setup.options.load)?;
     print_warnings(&args, &setup, &playbook);
     if files.syntax_check {
         // As in Ansible, the `--list-…` options are ignored with `--syntax-check`.
@@ -60,8 +62,11 @@ pub async fn run(args: PlayCommandArgs) -> anyhow::Result<Exit> {
         render::print_result(&titles)?;
         return Ok(Exit::Success);
     }
+    setup.find_joined_agents(&args, &playbook).await?;
+    let options = &setup.options;
     if runs_no_tasks(&args, &files) {
-        let text = list::text(&files, args.list_hosts, &playbook, inventory, options);
+        let inventory = setup.whole_inventory()?;
+        let text = list::text(&files, args.list_hosts, &playbook, &inventory, options);
         render::print_result(&text.map_err(anyhow::Error::msg)?)?;
         return Ok(Exit::Success);
     }
@@ -75,7 +80,9 @@ pub async fn run(args: PlayCommandArgs) -> anyhow::Result<Exit> {
 /// The inventory and the options of a run.
 struct Setup {
     load_options: LoadOptions,
+    /// Without `joined_agents`.
     inventory: Inventory,
+    joined_agents: Vec<JoinedAgent>,
     options: RunOptions,
     is_ad_hoc: bool,
 }
@@ -91,14 +98,39 @@ impl Setup {
         };
         inventory.decrypt_values();
         inventory.read_localhost_vars()?;
-        // Such a machine may belong to a thief of the token, and plays send secrets.
-        if inventory.hosts().any(|host| host.var("mesoform_join_from").is_some()) {
-            super::find_cluster::note(
-                "agents that have joined by themselves get no plays, unless the inventory lists them",
-            );
-        }
         let options = options(args, files, &inventory, &load_options)?;
-        Ok(Self { load_options, inventory, options, is_ad_hoc: files.playbooks.is_empty() })
+        let is_ad_hoc = files.playbooks.is_empty();
+        Ok(Self { load_options, inventory, joined_agents: Vec::new(), options, is_ad_hoc })
+    }
+
+    async fn find_joined_agents(
+        &mut self,
+        args: &PlayArgs,
+        playbook: &Playbook,
+    ) -> anyhow::Result<()> {
+        if !joined::may_exist(&self.inventory) {
+            return Ok(());
+        }
+        if joined::are_named(playbook, &self.inventory, &self.options) {
+            self.joined_agents = joined::find(args, &self.load_options).await?;
+        } else {
+            super::find_cluster::note(&format!(
+                "this run leaves out the agents that have joined by themselves; `--limit all,{JOINED_GROUP}` includes them"
+            ));
+        }
+        if let Some(pattern) = &self.options.limit {
+            self.whole_inventory()?.select_for_play(pattern)?;
+        }
+        Ok(())
+    }
+
+    fn whole_inventory(&self) -> anyhow::Result<Cow<'_, Inventory>> {
+        if self.joined_agents.is_empty() {
+            return Ok(Cow::Borrowed(&self.inventory));
+        }
+        let lines =
+            counted_hosts(&self.inventory)? + &joined::lines(&self.inventory, &self.joined_agents);
+        Ok(Cow::Owned(load_with_lines(&self.load_options, &lines)?))
     }
 
     async fn run(
@@ -107,12 +139,11 @@ impl Setup {
         playbook: Playbook,
         printer: Printer,
     ) -> anyhow::Result<Exit> {
-        let Self { load_options, mut inventory, mut options, is_ad_hoc } = self;
-        let (machines, additional_lines) = find_machines(&inventory, &load_options).await?;
-        if machines.is_some() {
-            inventory = load_options.load(&additional_lines).map_err(|(errors, _)| errors)?;
-            inventory.decrypt_values();
-            inventory.read_localhost_vars()?;
+        let Self { load_options, mut inventory, joined_agents, mut options, is_ad_hoc } = self;
+        let (machines, mut additional_lines) = find_machines(&inventory, &load_options).await?;
+        additional_lines += &joined::lines(&inventory, &joined_agents);
+        if machines.is_some() || !joined_agents.is_empty() {
+            inventory = load_with_lines(&load_options, &additional_lines)?;
         }
         playbook_run::prepare_plugins(&playbook, &mut inventory, &load_options, &options)
             .map_err(anyhow::Error::msg)?;
@@ -122,7 +153,10 @@ impl Setup {
         // Each host has a thread with its own heap. With huge pages, these would take more than twice the memory.
         #[cfg(target_os = "linux")]
         let _ = nix::sys::prctl::set_thp_disable(true);
-        let host_keys = machines.map(|machines| machines.host_keys()).unwrap_or_default();
+        let mut host_keys = machines.map(|machines| machines.host_keys()).unwrap_or_default();
+        host_keys.extend(
+            joined_agents.into_iter().map(|agent| (agent.host, Vec::from_iter(agent.host_key))),
+        );
         let connector = Connector::new(args, inventory.clone(), host_keys).await?;
         let mut sessions = HostSessions::new(connector, args.check);
         sessions.is_ad_hoc = is_ad_hoc;
@@ -143,6 +177,13 @@ impl Setup {
             false => Err(mesoform_cluster::RunError::Failed(flush_errors.join("\n")).into()),
         }
     }
+}
+
+fn load_with_lines(options: &LoadOptions, lines: &str) -> anyhow::Result<Inventory> {
+    let mut inventory = options.load(lines).map_err(|(errors, _)| errors)?;
+    inventory.decrypt_values();
+    inventory.read_localhost_vars()?;
+    Ok(inventory)
 }
 
 /// Finds the hosts that are machines of cloud providers. Also returns the lines that the inventory lacks: the hosts of
@@ -223,8 +264,10 @@ fn options(
         .map(|(name, var)| (name.to_owned(), var.stored().clone()))
         .collect();
     let limit = args.limit.as_deref().map(inline_pattern_files).transpose()?;
-    if let Some(pattern) = &limit {
-        // Check before the run that the pattern matches a host.
+    // Check before the run that the pattern matches a host. It may also name agents that are found later.
+    if let Some(pattern) = &limit
+        && !joined::may_exist(inventory)
+    {
         inventory.select_for_play(pattern)?;
     }
     let password = match runs_no_tasks(args, files) {

@@ -161,6 +161,14 @@ impl HostSessions {
         }
     }
 
+    /// Removes the password for a host that must not get it.
+    fn user_for(&self, target: &Target, user: Option<Become>) -> Option<Become> {
+        if self.connector.may_get_passwords(&target.host) {
+            return user;
+        }
+        user.map(|user| Become { password: None, ..user })
+    }
+
     fn run_locally(
         &self,
         call: Call,
@@ -180,6 +188,7 @@ impl Hosts for HostSessions {
         predicts: bool,
     ) -> Result<Map<String, Value>, Unreachable> {
         if !target.is_local {
+            let user = self.user_for(target, user);
             let request = |call| HostRequest::Task { call, user, predicts };
             return self.run_remotely(target, call, OUTAGE_TIMEOUT, request);
         }
@@ -201,6 +210,7 @@ impl Hosts for HostSessions {
         if target.is_local {
             return Ok(self.run_locally(call, user).0);
         }
+        let user = self.user_for(target, user);
         // `reboot` and `wait_for_connection` have their own time limits.
         self.run_remotely(target, call, Duration::ZERO, |call| HostRequest::Call { call, user })
     }

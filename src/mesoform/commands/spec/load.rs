@@ -36,6 +36,11 @@ pub fn load_options(sources: &[String], extra_vars: &[String]) -> anyhow::Result
     })
 }
 
+/// Lets later calls of [`load_options`] use the passwords that the options of a command have given.
+pub fn reuse_vault_passwords(vault: &VaultPasswords) {
+    VAULT.get_or_init(|| vault.clone());
+}
+
 /// Creates vault passwords that prompt on the terminal for identities such as `dev@prompt`.
 pub fn vault_passwords(ids: Vec<PathBuf>, typed_passwords: Vec<String>) -> VaultPasswords {
     let ask = |question: &str| render::without_progress(|| prompt::secret(question));

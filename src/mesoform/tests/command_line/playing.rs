@@ -534,3 +534,34 @@ fn settings_for_the_output_take_effect() {
         0o600
     );
 }
+
+/// The inventory stands in for the masters, which list these agents.
+#[test]
+fn agents_that_have_joined_get_only_the_plays_that_ask_for_them() {
+    let folder = Folder::with_inventory(
+        "[agents]\ndb1\ndb9\n[mesoform_joined]\ndb9\n[all:vars]\nansible_connection=local\n",
+    );
+    for (selection, hosts) in [
+        ("all", "db1"),
+        ("agents", "db1"),
+        ("db9", ""),
+        ("all --limit db9", ""),
+        ("mesoform_joined", "db9"),
+        ("all:mesoform_joined", "db1 db9"),
+        ("all --limit mesoform_joined", "db9"),
+        ("agents --limit all,mesoform_joined", "db1 db9"),
+        ("db* --limit all,mesoform_joined", "db1"),
+    ] {
+        let listed = folder.call(&format!("run {selection} -i hosts.ini -m ping --list-hosts"));
+        let listed = listed.expect_code(0).stdout;
+        assert_eq!(
+            Vec::from_iter(listed.split_whitespace().skip(2)).join(" "),
+            hosts,
+            "{selection}"
+        );
+    }
+    let play = "[{hosts: db1, gather_facts: false, tasks: [{ping: {}, delegate_to: db9}]}]";
+    folder.write("site.yml", play.as_bytes());
+    let refused = folder.call("play site.yml -i hosts.ini").expect_code(HOST_FAILED);
+    assert!(refused.stdout.contains("db9 has joined by itself"), "{refused:?}");
+}

@@ -6,14 +6,12 @@ use super::{HostSpec, roles};
 use ipnet::IpNet;
 use mesoform_endpoints::routes::parse_network;
 use mesoform_identity::placeholder_for;
-use mesoform_inventory::{Host, Inventory};
+use mesoform_inventory::{Host, Inventory, JOINED_GROUP};
 use mesoform_plan::has_placeholder;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-/// The group of the hosts that [`joined_agent_lines`] adds.
-const GROUP: &str = "mesoform_joined";
 const NETWORKS: &str = "mesoform_join_from";
 const METADATA: &str = "mesoform_metadata_addresses";
 
@@ -65,11 +63,15 @@ pub fn joined_agent_lines(
     let lines =
         String::from_iter(hosts.map(|(name, address)| format!("{name} ansible_host={address}\n")));
     let [_, agents] = roles::group_names(inventory);
-    if lines.is_empty() { lines } else { format!("\n[{agents}]\n{lines}\n[{GROUP}]\n{lines}") }
+    if lines.is_empty() {
+        lines
+    } else {
+        format!("\n[{agents}]\n{lines}\n[{JOINED_GROUP}]\n{lines}")
+    }
 }
 
 pub(super) fn has_joined(host: &Host) -> bool {
-    host.in_group(GROUP)
+    host.in_group(JOINED_GROUP)
 }
 
 impl UnlistedAgents {

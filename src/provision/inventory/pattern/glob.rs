@@ -45,7 +45,7 @@ impl<'a> NameMatcher<'a> {
         names.enumerate().filter_map(|(at, name)| self.is_match(name).then_some(at)).collect()
     }
 
-    fn is_match(&self, name: &str) -> bool {
+    pub fn is_match(&self, name: &str) -> bool {
         match self {
             Self::Exact(exact) => *exact == name,
             Self::Glob(regex) => regex.is_match(name),

@@ -12,12 +12,15 @@ mod tests;
 
 use crate::closest_name::{MAX_SUGGESTIONS, closest_name};
 use crate::draft::HostId;
-use crate::{Inventory, InventoryError, InventoryErrorKind, InventoryErrors, Origin, range};
+use crate::{Host, Inventory, InventoryError, InventoryErrorKind, InventoryErrors, Origin, range};
 pub use glob::matches_glob;
 use std::collections::HashSet;
 
 /// Names of this machine, which need not be in an inventory.
 pub const LOCALHOST: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
+
+/// The group of the agents that have joined with the lasting token. Such a machine may belong to a thief of the token.
+pub const JOINED_GROUP: &str = "mesoform_joined";
 
 /// Result of a pattern.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,6 +52,8 @@ impl Inventory {
         let (local, unmatched): (Vec<_>, Vec<_>) =
             selection.unmatched.into_iter().partition(is_local);
         selection.unmatched = unmatched;
+        // An autoscaling group may be empty.
+        selection.unmatched.retain(|part| part.trim_start_matches('!') != JOINED_GROUP);
         selection.hosts.extend(local);
         self.check_selection(pattern, selection)
     }
@@ -104,6 +109,28 @@ impl Inventory {
         let name = |id| self.host_at(id).map(|host| host.name().to_owned());
         Ok(Selection { hosts: selected.into_iter().filter_map(name).collect(), unmatched })
     }
+}
+
+/// Whether a pattern asks for [`JOINED_GROUP`] by its name.
+pub fn names_joined_agents(pattern: &str) -> bool {
+    let is_group = |part: &String| {
+        subscript::split(part.trim_start_matches('&')).is_ok_and(|(name, _)| name == JOINED_GROUP)
+    };
+    split::parts(pattern).is_ok_and(|parts| parts.iter().any(is_group))
+}
+
+/// Whether a pattern asks for one of the groups of `host`, and not only for its name.
+pub fn asks_for_group_of(pattern: &str, host: &Host) -> bool {
+    let matches_group = |part: &str| {
+        let matcher = subscript::split(part).and_then(|(name, _)| glob::NameMatcher::new(name));
+        let mut groups = host.groups().chain(["all"]);
+        matcher.is_ok_and(|matcher| groups.any(|group| matcher.is_match(group)))
+    };
+    let parts = split::parts(pattern).unwrap_or_default();
+    in_evaluation_order(&parts)
+        .into_iter()
+        .filter(|part| !part.starts_with(['!', '&']))
+        .any(matches_group)
 }
 
 /// Replaces each `@file` in a pattern by the lines of the file, so that the pattern can be evaluated several times

@@ -112,6 +112,13 @@ impl Run<'_> {
                 "only module calls can be delegated to a host; this is a bug".to_owned(),
             );
         };
+        // Such a machine chooses its own name, which may be that of the intended server.
+        let group = mesoform_inventory::JOINED_GROUP;
+        if self.inventory.current().host(other).is_some_and(|other| other.in_group(group)) {
+            return Answer::Failed(format!(
+                "delegate_to: {other} has joined by itself, and gets no tasks of other hosts; use a play for {group}"
+            ));
+        }
         let resolved =
             self.resolve_target(other, remote_user, &hosts[host], hosts, facts, controller);
         let mut answer = match resolved {

@@ -5,7 +5,9 @@ use super::checks::check_use_of_cache;
 use super::play_keywords::PlayKeywords;
 use crate::run::Lookups;
 use crate::{Playbook, Program, Step};
-use mesoform_inventory::{Inventory, LOCALHOST, matches_glob};
+use mesoform_inventory::{
+    Inventory, JOINED_GROUP, LOCALHOST, asks_for_group_of, matches_glob, names_joined_agents,
+};
 use mesoform_modules::text_of;
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
@@ -88,12 +90,21 @@ pub fn sort_hosts(hosts: &mut [String], order: Option<&str>) {
 }
 
 /// The hosts of a pattern that `--limit` selects, too.
+///
+/// Plays send secrets, so an agent that has joined by itself counts only if one of the two names their group. It has chosen
+/// its own name, so the pattern must ask for one of its groups: `db9` must not get the play for `db*`.
 pub fn select_within_limit(
     inventory: &Inventory,
     pattern: &str,
     options: &RunOptions,
 ) -> Result<Vec<String>, String> {
     let mut hosts = select(inventory, pattern)?;
+    let is_wanted =
+        names_joined_agents(pattern) || options.limit.as_deref().is_some_and(names_joined_agents);
+    hosts.retain(|name| match inventory.host(name) {
+        Some(host) if host.in_group(JOINED_GROUP) => is_wanted && asks_for_group_of(pattern, host),
+        _ => true,
+    });
     if let Some(limit) = &options.limit {
         let limit: BTreeSet<String> = select(inventory, limit)?.into_iter().collect();
         hosts.retain(|host| limit.contains(host));
