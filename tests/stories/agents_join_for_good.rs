@@ -153,6 +153,7 @@ fn rotate_ends_the_lasting_token_long() {
     cluster.create_web("/web", 1).expect_responding(1);
 
     cluster.run(&["down", "--limit", "ours", "--yes"]).expect_success();
+    assert_eq!(ours.run("find /etc /opt -name 'mesoform*join*'").text(), "");
     cluster.up().expect_success().expect_output("0 changes on 1 host");
 }
 

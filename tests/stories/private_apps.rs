@@ -221,8 +221,25 @@ impl<'a> Site<'a> {
             .expect_success();
         let inventory = fs::read_to_string(rig.dir().join("hosts.ini")).unwrap();
         let cluster = rig.cluster(&inventory);
-        let operator = json!({ "client_networks": ["10.77.0.1/32"] }).to_string();
+        let operator =
+            json!({ "client_networks": ["10.77.0.1/32"], "cluster_networks": ["10.77.0.64/26"] })
+                .to_string();
         cluster.run(&["play", FIREWALL, "-e", &operator]).expect_success();
+        // A machine that joins by itself reaches all ports, and a stranger does not.
+        stranger
+            .run("ip address add 10.77.0.70/24 dev $(ip -o route get 10.77.0.1 | cut -d ' ' -f 3)")
+            .expect_success();
+        for host in &hosts {
+            host.run("systemd-run --unit listener busybox httpd -f -p 5056").expect_success();
+            let reaches = |source: &str| {
+                stranger
+                    .run(&format!("curl -sm 2 --interface {source} {}:5056", host.address()))
+                    .success()
+            };
+            eventually("`cluster_networks` reach the host", TIMEOUT, || reaches("10.77.0.70"));
+            assert!(!reaches(&stranger.address().to_string()));
+            host.run("systemctl stop listener").expect_success();
+        }
         cluster.up().expect_success().expect_output(&format!("http://{}:80", docker.address()));
         rig.log("the cluster is up");
 

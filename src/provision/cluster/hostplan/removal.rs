@@ -1,6 +1,11 @@
 use crate::{ClusterSpec, HostPaths, HostSpec, Service};
 use mesoform_plan::paths::CLUSTER_FILE;
-use mesoform_plan::{Plan, Step};
+use mesoform_plan::{Plan, Step, wants_link};
+
+/// What lasting user data leaves on a host. Its bytes never change.
+const LASTING_JOIN_UNIT: &str = "mesoform-lasting-join.service";
+const LASTING_BINARY: &str = "/opt/mesoform-join";
+const LASTING_CA_FOLDER: &str = "/etc/mesoform-join";
 
 /// The plan that removes the cluster from a host. With `keep_data`, data, settings and users stay.
 pub fn removal_plan(spec: &ClusterSpec, host: &HostSpec, keep_data: bool) -> Plan {
@@ -9,6 +14,8 @@ pub fn removal_plan(spec: &ClusterSpec, host: &HostSpec, keep_data: bool) -> Pla
     // The first-boot units are removed first: the services wait for them, and the fetch unit would
     // download the binary again.
     let mut steps = super::layout::remove_first_boot_units();
+    steps.push(Step::UnitAbsent { name: LASTING_JOIN_UNIT.into() });
+    steps.extend([wants_link(LASTING_JOIN_UNIT), LASTING_BINARY.into()].map(absent));
     for service in Service::ALL.into_iter().rev().filter(|it| *it != Service::Overlay) {
         steps.push(Step::UnitAbsent { name: service.unit() });
         if service == Service::Agent {
@@ -30,6 +37,8 @@ pub fn removal_plan(spec: &ClusterSpec, host: &HostSpec, keep_data: bool) -> Pla
     steps.push(absent(paths.run));
     if !keep_data {
         steps.push(absent(paths.etc));
+        // With its data, the agent may return, and this folder then keeps its tasks from the metadata service.
+        steps.push(absent(LASTING_CA_FOLDER.into()));
         steps.push(absent(paths.var));
         steps.extend(super::accounts::remove_users());
     }
