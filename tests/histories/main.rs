@@ -16,6 +16,7 @@ mod faults;
 mod files;
 mod generate;
 mod history;
+mod joining;
 mod judge;
 mod look;
 mod model;
@@ -49,6 +50,9 @@ fn main() -> ExitCode {
         options.histories.is_empty() || rig().is_some_and(|rig| runner::run(&rig, &options));
     for history in &options.fault_histories {
         has_held &= rig().is_some_and(|rig| faults::run(&rig, history));
+    }
+    for history in &options.join_histories {
+        has_held &= rig().is_some_and(|rig| joining::run(&rig, history));
     }
     if has_held { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -3,9 +3,11 @@
 use crate::faults::history::FaultHistory;
 use crate::generate;
 use crate::history::History;
+use crate::joining::history::JoinHistory;
 
 pub const USAGE: &str = "histories [--seeds FIRST..END] [--seed N] [--steps TEXT] [--cases] [--parallel N] [--shrink N]\n\
-    histories [--fault-seed N] [--faults TEXT]";
+    histories [--fault-seed N] [--faults TEXT]\n\
+    histories [--joining-seed N] [--joining TEXT]";
 const CASES: &str = include_str!("cases.txt");
 
 pub struct Options {
@@ -13,6 +15,7 @@ pub struct Options {
     pub histories: Vec<(String, History)>,
     /// Each gets its own cluster.
     pub fault_histories: Vec<FaultHistory>,
+    pub join_histories: Vec<JoinHistory>,
     /// With a range of seeds, each kind of step must happen.
     pub needs_all_kinds: bool,
     pub parallel: usize,
@@ -25,6 +28,7 @@ impl Options {
         let mut options = Self {
             histories: Vec::new(),
             fault_histories: Vec::new(),
+            join_histories: Vec::new(),
             needs_all_kinds: false,
             parallel: 4,
             shrink_attempts: 8,
@@ -48,12 +52,19 @@ impl Options {
                     options.fault_histories.push(FaultHistory::of_seed(number(&value()?)?))
                 }
                 "--faults" => options.fault_histories.push(FaultHistory::parse(&value()?)?),
+                "--joining-seed" => {
+                    options.join_histories.push(JoinHistory::of_seed(number(&value()?)?))
+                }
+                "--joining" => options.join_histories.push(JoinHistory::parse(&value()?)?),
                 "--parallel" => options.parallel = number::<usize>(&value()?)?.max(1),
                 "--shrink" => options.shrink_attempts = number(&value()?)?,
                 _ => return Err(format!("{option} is not an option")),
             }
         }
-        if options.histories.is_empty() && options.fault_histories.is_empty() {
+        if options.histories.is_empty()
+            && options.fault_histories.is_empty()
+            && options.join_histories.is_empty()
+        {
             return Err("name the histories to play".into());
         }
         Ok(options)

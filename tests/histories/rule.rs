@@ -12,6 +12,8 @@ pub enum Rule {
     RestoreEqualsOriginal,
     Heals,
     TellsTheTruth,
+    GroupJoins,
+    StrangersStayOut,
 }
 
 #[derive(Debug, Clone)]
@@ -37,6 +39,8 @@ impl fmt::Display for Rule {
             Self::RestoreEqualsOriginal => "rule 5, a restored cluster equals its original",
             Self::Heals => "rule 6, it heals",
             Self::TellsTheTruth => "rule 7, it tells the truth",
+            Self::GroupJoins => "rule 8, a machine of the group is an agent like any other",
+            Self::StrangersStayOut => "rule 9, other machines stay out",
         })
     }
 }

@@ -2,8 +2,9 @@
 
 use crate::faults::history::FaultHistory;
 use crate::history::{History, Step, all_kinds};
+use crate::joining::history::JoinHistory;
 use crate::shrink::shrink;
-use crate::words::{Defect, FaultKind};
+use crate::words::{Defect, FaultKind, JoinKind};
 use crate::{generate, options};
 use std::collections::BTreeSet;
 
@@ -20,6 +21,15 @@ fn each_fault_seed_has_each_kind_and_is_read_back() {
         let kinds = BTreeSet::from_iter(history.steps.iter().map(|step| step.kind));
         assert_eq!(Vec::from_iter(kinds), FaultKind::ALL);
         assert_eq!(FaultHistory::parse(&history.to_string()), Ok(history));
+    }
+}
+
+#[test]
+fn each_joining_seed_has_each_kind_and_is_read_back() {
+    for history in (0..200).map(JoinHistory::of_seed) {
+        let kinds = BTreeSet::from_iter(history.0.iter().map(|step| step.kind));
+        assert_eq!(Vec::from_iter(kinds), JoinKind::ALL);
+        assert_eq!(JoinHistory::parse(&history.to_string()), Ok(history));
     }
 }
 

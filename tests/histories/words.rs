@@ -183,3 +183,31 @@ words! {
         LeadingVoter = "leading-voter",
     }
 }
+
+words! {
+    /// What happens to an autoscaling group.
+    JoinKind {
+        Join = "join",
+        /// A new machine gets its name, and then fails to set itself up.
+        HalfJoin = "half-join",
+        Drain = "drain",
+        Reboot = "reboot",
+        Delete = "delete",
+        /// A new machine gets the name and the address at once.
+        Replace = "replace",
+        /// `rotate --without`.
+        Expel = "expel",
+        Revoke = "revoke",
+        /// Revokes the token, and renders the user data again.
+        NewToken = "new-token",
+        /// A machine with the token boots at an address that is not stated.
+        Stranger = "stranger",
+        Backup = "backup",
+        /// Restores the last backup over the running cluster.
+        Restore = "restore",
+        /// Restores it after the voter has lost its data.
+        DataLoss = "data-loss",
+        Play = "play",
+        Upgrade = "upgrade",
+    }
+}

@@ -9,7 +9,7 @@ mod operator;
 mod reports;
 mod traffic;
 mod verdict;
-mod webhook;
+pub mod webhook;
 
 use crate::clients::Clients;
 use crate::files::Files;
