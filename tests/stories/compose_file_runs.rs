@@ -1,5 +1,6 @@
 //! The project in `compose_project/` gives the same answers under Docker Compose and under mesoform.
 
+use crate::look_into_instances::local_url;
 use mesoform_tests::{Answer, Cluster, Host, Request, Rig, Run, eventually, with_background};
 use std::fs;
 use std::sync::atomic::Ordering;
@@ -38,6 +39,39 @@ fn ask(rig: &Rig, balancer: &Host, project: &str, row: &str) -> Answer {
     )
 }
 
+/// Through each master and each scheduler, whether it leads or not.
+fn private_ports_are_forwarded(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
+    let ca = cluster.operator_dir().join("ca.crt").display().to_string();
+    fs::write(rig.dir().join("password"), cluster.credentials().split_once(':').unwrap().1)
+        .unwrap();
+    for (host, port) in hosts.iter().flat_map(|host| [(host, 5050), (host, 8080)]) {
+        let url = format!("https://{}:{port}", host.address());
+        let login = ["--url", &url, "--ca-file", &ca, "--token-file", "password"];
+        let forward =
+            rig.start_mesoform(&[&["app", "forward", "shop/web", "0:8000"], &login[..]].concat());
+        let state = Request::get(&format!("{}cgi-bin/state", local_url(&forward)));
+        assert_eq!(rig.http(&state).body, ANSWER, "{url}: {}", forward.stderr());
+    }
+}
+
+fn exec_takes_the_options_of_docker(rig: &Rig, project: &str, hosts: &[Host]) {
+    let compose =
+        ["compose", "--inventory", "cluster.ini", "-f", "shop/compose.yaml", "-p", project];
+    let exec = |options: &[&str]| {
+        let command = ["web", "sh", "-c", "echo $(id -un) $(pwd) $PGUSER $GREETING"];
+        rig.mesoform(&[&compose[..], &["exec"], options, &command].concat())
+    };
+    assert_eq!(exec(&[]).expect_success().stdout, "app / postgres good day\n");
+    let custom = exec(&["-u", "root", "-w", "/www", "-e", "PGUSER=hunter2"]);
+    assert_eq!(custom.expect_success().stdout, "root /www hunter2 good day\n");
+    for (option, value) in [("-u", "stranger"), ("-w", "/nowhere")] {
+        let refused = exec(&[option, value]).expect_output(value).expect_no_output("good day");
+        assert!(!refused.success());
+    }
+    let logs = String::from_iter(hosts.iter().map(|host| host.run("journalctl -o cat").stdout));
+    assert!(logs.contains("&user=root&workdir=/www") && !logs.contains("hunter2"));
+}
+
 #[test]
 fn compose_file_runs() {
     let Some(rig) = Rig::with_binary("compose_file_runs") else { return };
@@ -72,6 +106,8 @@ fn compose_file_runs() {
         .expect_no_output("migration of")
         .expect_output("./state has changed since");
     assert_eq!(tasks(), before);
+    private_ports_are_forwarded(&rig, cluster, &hosts);
+    exec_takes_the_options_of_docker(&rig, "shop", &hosts);
 
     fs::write(rig.dir().join("shop/.env"), "GREETING='good day'\nRELEASE=2\n").unwrap();
     let (_, statuses) = with_background(
@@ -126,6 +162,7 @@ fn projects_are_apart_and_data_outlasts_changes_of_the_file_long() {
     eventually("both projects answer", PATIENCE, || {
         get("shop", "") == ANSWER && get("other", "") == ANSWER
     });
+    exec_takes_the_options_of_docker(&rig, "other", &hosts);
     let own = get("shop", "own");
     assert!((0..10).all(|_| get("other", "") == ANSWER && get("shop", "") == own) && own != ANSWER);
 

@@ -27,11 +27,12 @@ pub fn operator_looks_into_instances(rig: &Rig, cluster: &Cluster<'_>, host: &Ho
         commands_run(rig, cluster, host, app);
     }
     commands_have_the_rights_of_the_task(rig, cluster);
+    ports_are_forwarded(rig, cluster, host);
     only_the_operator_can_use_the_proxy(rig, cluster, &task);
     web.remove();
     cluster.app("/web").expect_unlocked();
     cluster.run(&["app", "logs", &task.id]).expect_success().expect_output("| oops");
-    exec(rig, cluster, "web -- true").expect_refused().expect_output("does not exist");
+    exec(rig, cluster, "web -- true").expect_refused().expect_output("has no app /web");
 }
 
 #[test]
@@ -45,6 +46,7 @@ fn operator_looks_into_podman_long() {
     create_container(&cluster).expect_running(1);
     logs_are_shown(&cluster, "box");
     commands_run(&rig, &cluster, &host, "box");
+    ports_are_forwarded(&rig, &cluster, &host);
 }
 
 #[test]
@@ -124,6 +126,8 @@ fn logs_are_followed_through_faults_long() {
     }
     assert_eq!(exec(&rig, &cluster, "web -- echo hi").expect_success().stdout, "hi\n");
     cluster.run(&["app", "logs", "crash"]).expect_success().expect_output("| bye");
+    let (_forward, url) = forward(&rig, &cluster, "web", task.address.port());
+    rig.http(&Request::get(&url)).expect_status(200);
     let link = format!("{base}mesoform/proxy/open?task={}&port={}", task.id, task.address.port());
     eventually("the link works", TIMEOUT, || {
         rig.run("curl", &["-sL", "--max-time", "5", &link]).has_output(&task.id)
@@ -138,6 +142,56 @@ fn create_container<'a>(cluster: &'a Cluster<'a>) -> App<'a> {
 
 fn start(rig: &Rig, cluster: &Cluster<'_>, arguments: &[&str]) -> Running {
     rig.start_mesoform(&[arguments, &["-i", cluster.inventory().to_str().unwrap()]].concat())
+}
+
+/// Forwards a free port, and returns its URL.
+pub fn forward(rig: &Rig, cluster: &Cluster<'_>, app: &str, port: u16) -> (Running, String) {
+    let forward = start(rig, cluster, &["app", "forward", app, &format!("0:{port}")]);
+    let url = local_url(&forward);
+    (forward, url)
+}
+
+pub fn local_url(forward: &Running) -> String {
+    eventually("the port is forwarded", TIMEOUT, || forward.stdout().ends_with('\n'));
+    format!("http://{}/", forward.stdout().split(' ').nth(1).unwrap())
+}
+
+fn ports_are_forwarded(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
+    let serve = "mkdir /tmp/www && cd /tmp/www && head -c 20000000 /dev/urandom >large && \
+                 md5sum <large >sum && exec httpd -f -p 127.0.0.1:7070";
+    for (id, mode) in [("/bridged", "container/bridge"), ("/in-host", "host")] {
+        let container = json!({ "type": "DOCKER", "docker": { "image": "example/webapp:v1" } });
+        let definition = json!({ "cmd": serve, "container": container, "networks": [{ "mode": mode }], "taskKillGracePeriodSeconds": 1 });
+        let app = cluster.create_app(id, &definition);
+        app.expect_running(1);
+        let (_forward, url) = forward(rig, cluster, id, 7070);
+        let sum = || rig.http(&Request::get(&format!("{url}sum")));
+        eventually("the container's loopback address is reached", TIMEOUT, || sum().ok());
+        let download = rig.run("sh", &["-c", &format!("curl -s {url}large | md5sum")]);
+        assert_eq!(download.stdout, sum().body);
+
+        let (to_agent, url) = forward(rig, cluster, id, 5051);
+        assert!(!rig.http(&Request::get(&format!("{url}health"))).ok());
+        let cause = if mode == "host" { "not one of its own" } else { "but on 7070" };
+        assert!(to_agent.stderr().contains(cause), "{}", to_agent.stderr());
+        app.remove();
+    }
+
+    let ca = cluster.operator_dir().join("ca.crt").display().to_string();
+    let url = format!("https://{}:8080", host.address());
+    let with_token = |name: &str, access: &str| {
+        let token = cluster.run(&["token", "create", name, "--access", access]).expect_success();
+        fs::write(rig.dir().join(name), token.stdout).unwrap();
+        let login = ["--url", &url, "--ca-file", &ca, "--token-file", name];
+        rig.start_mesoform(&[&["app", "forward", "box", "0:5432"], &login[..]].concat())
+    };
+    with_token("reader", "read").wait(TIMEOUT).expect_refused().expect_output("read-only");
+    let developer = with_token("developer", "full");
+    rig.http(&Request::get(&local_url(&developer)));
+    eventually("the audit log has the connection", TIMEOUT, || {
+        host.run("journalctl -u mesoform-scheduler -o cat | grep audit | grep token:developer | grep -v dryRun")
+            .has_output("POST /mesoform/forward?app=box&port=5432")
+    });
 }
 
 /// Runs `mesoform app exec` in a shell, with the rest of the line.

@@ -7,6 +7,14 @@ use serde::de::value::{Error, StrDeserializer};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// The values may be secrets, so they are not in the query, which the audit log records.
+#[derive(Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, deny_unknown_fields)]
+pub struct CommandVariables {
+    pub variables: BTreeMap<String, String>,
+}
+
 /// The query of `/mesoform/tasks`, besides the parameters of pages.
 #[derive(Debug, Clone, Default, Deserialize)]
 pub struct TaskFilter {

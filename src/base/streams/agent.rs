@@ -16,6 +16,10 @@ pub const SEARCH_PATH: &str = "/mesoform/logs/search";
 pub const READ_PATH: &str = "/mesoform/logs/read";
 /// Takes an [`Exec`], and upgrades the connection to [`crate::exec::PROTOCOL`].
 pub const EXEC_PATH: &str = "/mesoform/exec";
+/// Like [`EXEC_PATH`], for a custom [`Command`]. An agent that would ignore its settings lacks this path.
+pub const CUSTOM_EXEC_PATH: &str = "/mesoform/exec/custom";
+/// Takes a [`Forward`], and upgrades the connection to [`crate::forward::PROTOCOL`].
+pub const FORWARD_PATH: &str = "/mesoform/forward";
 /// Takes the id of a running task, and returns its [`Listeners`].
 pub const LISTENERS_PATH: &str = "/mesoform/listeners";
 
@@ -143,4 +147,19 @@ pub struct Chunk {
 pub struct Exec {
     pub task: TaskRef,
     pub command: Command,
+}
+
+impl Exec {
+    pub fn path(&self) -> &'static str {
+        if self.command.is_custom() { CUSTOM_EXEC_PATH } else { EXEC_PATH }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Forward {
+    /// The tasks of one instance, which share a network.
+    pub tasks: Vec<TaskRef>,
+    pub port: u16,
+    /// The agent only looks for the listening socket, and closes the upgraded connection.
+    pub is_dry_run: bool,
 }

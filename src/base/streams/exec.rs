@@ -10,8 +10,9 @@
 use bytes::{Buf as _, Bytes};
 use futures::StreamExt as _;
 use serde::{Deserialize, Serialize};
-use std::io;
+use std::collections::BTreeMap;
 use std::time::Duration;
+use std::{fmt, io};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -37,12 +38,41 @@ const STDOUT: u8 = 1;
 const STDERR: u8 = 2;
 const MESSAGE: u8 = 3;
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Command {
     /// The program and its arguments.
     pub arguments: Vec<String>,
     /// `None`: the command gets three pipes.
     pub terminal: Option<Terminal>,
+    #[serde(default)]
+    pub overrides: Overrides,
+}
+
+impl Command {
+    /// A custom command must never reach an older service, which would ignore its overrides. So each hop has a separate
+    /// path or message for it.
+    pub fn is_custom(&self) -> bool {
+        self.overrides != Overrides::default()
+    }
+}
+
+/// Where a command differs from its task.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Overrides {
+    pub user: Option<String>,
+    pub variables: BTreeMap<String, String>,
+    pub workdir: Option<String>,
+}
+
+/// The values of variables may be secrets, so `Debug` does not show them.
+impl fmt::Debug for Overrides {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Overrides")
+            .field("user", &self.user)
+            .field("variables", &self.variables.keys())
+            .field("workdir", &self.workdir)
+            .finish()
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,6 +102,8 @@ pub enum Frame {
 pub enum Message {
     /// The first frame, from the agent to the executor.
     Start(Command),
+    /// Replaces `Start` for a custom command. The executor confirms it with a `Ping`; an older one closes the connection.
+    StartCustom(Command),
     Resize(WindowSize),
     EndOfInput,
     /// Acknowledges one frame of input.
@@ -169,7 +201,7 @@ mod tests {
 
     fn frame() -> impl Strategy<Value = Frame> {
         let bytes = || vec(any::<u8>(), 0..64).prop_map(Bytes::from);
-        let start = |arguments| Message::Start(Command { arguments, terminal: None }).into();
+        let start = |arguments| Message::Start(Command { arguments, ..Command::default() }).into();
         prop_oneof![
             bytes().prop_map(Frame::Stdin),
             bytes().prop_map(Frame::Stdout),

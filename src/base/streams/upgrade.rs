@@ -4,7 +4,7 @@ use crate::exec::SILENCE_TIMEOUT;
 use crate::transfer::Channel;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode, header};
-use hyper::upgrade::OnUpgrade;
+use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
 use std::io;
 use std::time::Duration;
@@ -49,10 +49,18 @@ impl Upgrade {
         peer: &'static str,
         work: impl FnOnce(Channel) -> F + Send + 'static,
     ) -> Response {
+        self.accept(move |client| work(Channel::new(client, peer)))
+    }
+
+    /// Like [`Self::serve`], with the bare connection.
+    pub fn accept<F: Future<Output = ()> + Send>(
+        self,
+        work: impl FnOnce(TokioIo<Upgraded>) -> F + Send + 'static,
+    ) -> Response {
         let headers = [(header::CONNECTION, "upgrade"), (header::UPGRADE, self.protocol)];
         tokio::spawn(async move {
             if let Ok(Ok(client)) = timeout(SILENCE_TIMEOUT, self.connection).await {
-                work(Channel::new(TokioIo::new(client), peer)).await;
+                work(TokioIo::new(client)).await;
             }
         });
         (StatusCode::SWITCHING_PROTOCOLS, headers).into_response()

@@ -134,6 +134,7 @@ mod tests {
     fn changes_are_logged_except_the_calls_of_a_subscribed_framework() {
         assert!(!is_logged(Request::get("/v2/apps")));
         assert!(is_logged(Request::delete("/v2/apps/web")));
+        assert!(is_logged(Request::post("/mesoform/forward?app=db&port=5432")));
         assert!(is_logged(Request::delete("/v2/apps/web").header(STREAM_ID, "1")));
         assert!(is_logged(Request::post("/api/v1/scheduler")));
         assert!(!is_logged(Request::post("/api/v1/scheduler").header(STREAM_ID, "1")));

@@ -66,10 +66,7 @@ impl ApiClient {
     /// # Errors
     /// There is no cluster, or its inventory, CA or token cannot be read.
     pub async fn new(options: &ApiOptions) -> anyhow::Result<Self> {
-        let is_named = !options.url.concat().is_empty()
-            || !options.inventory.is_empty()
-            || options.data_dir.is_some();
-        let doubt = if is_named { None } else { super::find_cluster::doubt() };
+        let doubt = if options.names_cluster() { None } else { super::find_cluster::doubt() };
         Ok(Self(Arc::new(Connector::new(cluster::find(options).await?)), Arc::new(doubt.into())))
     }
 
@@ -86,6 +83,17 @@ impl ApiClient {
     /// The folder with the keys of the cluster, if an inventory chose it.
     pub fn state_folder(&self) -> Option<&std::path::Path> {
         self.0.cluster.state_folder.as_deref()
+    }
+
+    /// The inventories that were read to find the cluster.
+    pub fn inventories(&self) -> &[String] {
+        &self.0.cluster.inventories
+    }
+
+    /// Whether requests go through SSH.
+    pub async fn uses_ssh(&self) -> anyhow::Result<bool> {
+        self.get::<Value>("/v2/leader").await?;
+        Ok(self.0.uses_ssh())
     }
 
     /// The options that select this cluster, each after a space, for commands in messages.
@@ -174,8 +182,19 @@ impl ApiClient {
     /// # Errors
     /// Same as [`Self::get`].
     pub async fn upgrade(&self, path: &str, protocol: &str) -> anyhow::Result<Stream> {
-        let request = Request::post(path).header(header::CONNECTION, "upgrade");
-        let request = request.header(header::UPGRADE, protocol).body(Body::empty())?;
+        self.upgrade_with(path, None, protocol).await
+    }
+
+    /// Same as [`Self::upgrade`], with a body.
+    pub async fn upgrade_with(
+        &self,
+        path: &str,
+        body: Option<&Value>,
+        protocol: &str,
+    ) -> anyhow::Result<Stream> {
+        let mut request = json_request(Method::POST, path, body)?;
+        request.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("upgrade"));
+        request.headers_mut().insert(header::UPGRADE, protocol.parse()?);
         let response = self.send(request).await?;
         if response.status() != StatusCode::SWITCHING_PROTOCOLS {
             return Err(ErrorResponse::read(response, &self.0.cluster).await.into());

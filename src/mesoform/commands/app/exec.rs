@@ -1,13 +1,16 @@
 //! `mesoform app exec`: connects standard input and output to a command in an instance.
 
 use super::logs::target;
-use crate::cli::ExecArgs;
-use crate::commands::api::Stream;
+use super::lookup::with_advice;
+use crate::cli::{ExecArgs, ProcessOptions};
+use crate::commands::api::{ApiClient, Stream};
 use crate::commands::session::Session;
 use crate::exit::{CommandError, Exit};
 use crate::render::one_line;
 use anyhow::{Context as _, bail};
-use mesoform_api::routes::Exec;
+use mesoform_api::routes::{Exec, ExecCustom};
+use mesoform_api::tasks::CommandVariables;
+use mesoform_api::{Call, Route};
 use mesoform_streams::exec::{
     CHUNK_SIZE, Frame, FrameReader, INPUT_WINDOW, Message, PROTOCOL, SESSION_FAILED, WindowSize,
     write_frames,
@@ -33,6 +36,15 @@ struct Ending {
     error: Option<String>,
 }
 
+/// A command in an instance.
+struct Request<'a> {
+    id: &'a str,
+    container: Option<&'a str>,
+    command: &'a [String],
+    process: &'a ProcessOptions,
+    has_terminal: bool,
+}
+
 pub async fn run(session: &Session, args: &ExecArgs) -> anyhow::Result<Exit> {
     if session.is_json() {
         bail!(CommandError::Usage("`app exec` prints the command's output, and no JSON".into()));
@@ -40,35 +52,71 @@ pub async fn run(session: &Session, args: &ExecArgs) -> anyhow::Result<Exit> {
     // A terminal would change the line ends in output that is redirected to a file.
     let is_interactive = io::stdin().is_terminal() && io::stdout().is_terminal();
     let has_terminal = args.tty || (is_interactive && !args.no_tty);
-    let connection = session.client.upgrade(&path(args, has_terminal), PROTOCOL).await?;
+    let ExecArgs { id, container, command, process, .. } = args;
+    let request = Request { id, container: container.as_deref(), command, process, has_terminal };
+    let connection = request.send(&session.client).await?;
     let stopped = stop_signal().context("cannot handle signals")?;
     let raw_mode = has_terminal.then(RawMode::enter);
-    let Ending { code, error } = tokio::select! {
-        ending = relay(connection, has_terminal) => ending,
+    let ending = tokio::select! {
+        ending = relay(connection, has_terminal, tokio::io::stdin(), tokio::io::stdout()) => ending,
         signal = stopped => Ending::by(signal),
     };
     drop(raw_mode);
-    if let Some(error) = error {
-        let _ = writeln!(io::stderr().lock(), "mesoform: {}", one_line(&error));
-    }
-    Ok(Exit::Code(code))
+    Ok(Exit::Code(ending.report()))
 }
 
-fn path(args: &ExecArgs, has_terminal: bool) -> String {
-    let mut call = target(Exec, &args.id, args.container.as_deref());
-    call = match args.command.is_empty() {
-        true => call.with_each("command", DEFAULT_COMMAND),
-        false => call.with_each("command", &args.command),
-    };
-    if has_terminal {
-        let WindowSize { rows, columns } = window_size();
-        let term = std::env::var("TERM").unwrap_or_else(|_| "xterm".to_owned());
-        call = call.with("term", term).with("rows", rows).with("columns", columns);
-    }
-    call.target
+/// Runs `command` without a terminal, and returns its exit code. Its standard error, and the cause if the session
+/// fails, go to standard error.
+pub async fn run_with(
+    client: &ApiClient,
+    id: &str,
+    command: &[String],
+    process: &ProcessOptions,
+    input: impl AsyncRead + Unpin,
+    output: impl AsyncWrite + Unpin,
+) -> anyhow::Result<u8> {
+    let request = Request { id, container: None, command, process, has_terminal: false };
+    Ok(relay(request.send(client).await?, false, input, output).await.report())
 }
 
-async fn relay(connection: Stream, has_terminal: bool) -> Ending {
+impl Request<'_> {
+    async fn send(&self, client: &ApiClient) -> anyhow::Result<Stream> {
+        let ProcessOptions { user, variables, workdir } = self.process;
+        let sent = if user.is_none() && variables.is_empty() && workdir.is_none() {
+            client.upgrade(&self.call(Exec).target, PROTOCOL).await
+        } else {
+            let call = self.call(ExecCustom).with_each("user", user).with_each("workdir", workdir);
+            let call =
+                call.body(&CommandVariables { variables: variables.iter().cloned().collect() });
+            client.upgrade_with(&call.target, call.body.as_ref(), PROTOCOL).await
+        };
+        match sent {
+            Ok(connection) => Ok(connection),
+            Err(error) => Err(with_advice(client, self.id, error).await),
+        }
+    }
+
+    fn call<R: Route>(&self, route: R) -> Call<R> {
+        let mut call = target(route, self.id, self.container);
+        call = match self.command {
+            [] => call.with_each("command", DEFAULT_COMMAND),
+            command => call.with_each("command", command),
+        };
+        if self.has_terminal {
+            let WindowSize { rows, columns } = window_size();
+            let term = std::env::var("TERM").unwrap_or_else(|_| "xterm".to_owned());
+            call = call.with("term", term).with("rows", rows).with("columns", columns);
+        }
+        call
+    }
+}
+
+async fn relay(
+    connection: Stream,
+    has_terminal: bool,
+    input: impl AsyncRead + Unpin,
+    output: impl AsyncWrite + Unpin,
+) -> Ending {
     let (reader, writer) = tokio::io::split(connection);
     let (frames, queued) = mpsc::channel(1);
     let window = Semaphore::new(INPUT_WINDOW);
@@ -76,19 +124,24 @@ async fn relay(connection: Stream, has_terminal: bool) -> Ending {
         // After an error, the exit may still be among the frames that were received.
         let _ = tokio::join!(
             write_frames(writer, queued),
-            send_input(&frames, &window, has_terminal),
+            send_input(input, &frames, &window, has_terminal),
             send_window_sizes(&frames, has_terminal),
         );
         pending().await
     };
     tokio::select! {
-        ending = receive(FrameReader::new(reader), &window) => ending,
+        ending = receive(FrameReader::new(reader), output, &window) => ending,
         never = send => never,
     }
 }
 
-async fn send_input(frames: &mpsc::Sender<Frame>, window: &Semaphore, has_terminal: bool) {
-    let (mut stdin, mut buffer) = (tokio::io::stdin(), vec![0; CHUNK_SIZE]);
+async fn send_input(
+    mut stdin: impl AsyncRead + Unpin,
+    frames: &mpsc::Sender<Frame>,
+    window: &Semaphore,
+    has_terminal: bool,
+) {
+    let mut buffer = vec![0; CHUNK_SIZE];
     while let Ok(permit) = window.acquire().await {
         permit.forget();
         let frame = match stdin.read(&mut buffer).await {
@@ -111,8 +164,12 @@ async fn send_window_sizes(frames: &mpsc::Sender<Frame>, has_terminal: bool) {
     }
 }
 
-async fn receive(mut reader: FrameReader<impl AsyncRead + Unpin>, window: &Semaphore) -> Ending {
-    let (mut stdout, mut stderr) = (tokio::io::stdout(), tokio::io::stderr());
+async fn receive(
+    mut reader: FrameReader<impl AsyncRead + Unpin>,
+    mut stdout: impl AsyncWrite + Unpin,
+    window: &Semaphore,
+) -> Ending {
+    let mut stderr = tokio::io::stderr();
     loop {
         let written = match reader.read().await {
             Ok(Frame::Stdout(bytes)) => write(&mut stdout, &bytes).await,
@@ -154,6 +211,14 @@ impl Ending {
 
     fn failed(error: String) -> Self {
         Self { code: SESSION_FAILED, error: Some(error) }
+    }
+
+    /// Prints the error, and returns the exit code.
+    fn report(self) -> u8 {
+        if let Some(error) = self.error {
+            let _ = writeln!(io::stderr().lock(), "mesoform: {}", one_line(&error));
+        }
+        self.code
     }
 }
 

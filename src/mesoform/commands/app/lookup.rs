@@ -74,6 +74,17 @@ pub async fn not_found(client: &ApiClient, id: &str) -> anyhow::Error {
     anyhow!("the cluster {} has no app {id}; {advice}", client.cluster())
 }
 
+/// Replaces the scheduler's answer that the app `id` does not exist by [`not_found`].
+pub async fn with_advice(client: &ApiClient, id: &str, error: anyhow::Error) -> anyhow::Error {
+    let id = absolute(id);
+    match error.downcast_ref::<ErrorResponse>() {
+        Some(response) if response.message == format!("App '{id}' does not exist") => {
+            not_found(client, &id).await
+        }
+        _ => error,
+    }
+}
+
 fn advice(id: &str, apps: &[&str]) -> Option<String> {
     let matching = |matches: &dyn Fn(&str) -> bool| {
         let found = apps.iter().copied().filter(|app| matches(app)).take(MAX_SUGGESTIONS);

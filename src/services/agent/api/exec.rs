@@ -14,6 +14,7 @@ use mesoform_streams::upgrade::Upgrade;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use tokio::io::AsyncReadExt as _;
 use tokio::net::UnixStream;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -49,7 +50,14 @@ pub async fn open(
 async fn start(dir: &Path, command: Command) -> io::Result<UnixStream> {
     let socket = short_path(&session::socket_path(dir))?;
     let mut executor = UnixStream::connect(&socket.path).await?;
-    Frame::from(Message::Start(command)).write_to(&mut executor).await?;
+    if !command.is_custom() {
+        Frame::from(Message::Start(command)).write_to(&mut executor).await?;
+        return Ok(executor);
+    }
+    Frame::from(Message::StartCustom(command)).write_to(&mut executor).await?;
+    // Reads exactly the frame of the confirmation. The following ones are for the client.
+    let length = executor.read_u32().await?;
+    tokio::io::copy(&mut (&mut executor).take(length.into()), &mut tokio::io::sink()).await?;
     Ok(executor)
 }
 
@@ -58,7 +66,30 @@ fn explain(error: &io::Error, dir: &Path) -> String {
         "the task does not run".to_owned()
     } else if error.kind() == io::ErrorKind::NotFound {
         "an older version of mesoform has started the task; restart its app".to_owned()
+    } else if error.kind() == io::ErrorKind::UnexpectedEof {
+        "an older version of mesoform has started the task, and cannot set a command's user, \
+         variables or folder; restart its app"
+            .to_owned()
     } else {
         format!("the task's executor does not answer: {error}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use mesoform_streams::exec::{FrameReader, Overrides};
+
+    #[tokio::test]
+    async fn an_older_executor_gets_no_command_whose_user_it_would_ignore() {
+        let dir = tempfile::tempdir().unwrap();
+        let listener = tokio::net::UnixListener::bind(session::socket_path(dir.path())).unwrap();
+        // It closes the connection unless the first frame is `Start`.
+        let executor = async { FrameReader::new(listener.accept().await?.0).read().await };
+        let overrides = Overrides { user: Some("postgres".into()), ..Overrides::default() };
+        let command = Command { overrides, ..Command::default() };
+        let (first, started) = tokio::join!(executor, start(dir.path(), command));
+        assert!(matches!(first.unwrap(), Frame::Message(Message::StartCustom(_))));
+        assert!(explain(&started.unwrap_err(), dir.path()).ends_with("restart its app"));
     }
 }

@@ -6,6 +6,7 @@ mod browse;
 mod engine;
 mod exec;
 mod files;
+mod forward;
 mod listeners;
 pub mod load;
 mod logs;
@@ -37,7 +38,9 @@ use mesoform_http::{DataSource, SharedResponses, error_response, require_roles};
 use mesoform_identity::Role;
 use mesoform_mesos::AgentInfo;
 use mesoform_mesosapi::{OPERATOR_PATHS, prometheus, views};
-use mesoform_streams::agent::{EXEC_PATH, LISTENERS_PATH, READ_PATH, SEARCH_PATH, TaskRef};
+use mesoform_streams::agent::{
+    CUSTOM_EXEC_PATH, EXEC_PATH, FORWARD_PATH, LISTENERS_PATH, READ_PATH, SEARCH_PATH, TaskRef,
+};
 use mesoform_streams::load::LOAD_PATH;
 use mesoform_streams::transfer::VOLUME_PATH;
 use serde_json::{Value, json};
@@ -110,10 +113,11 @@ pub fn router(api: Api) -> Router {
     router.with_state(api.clone()).merge(stream_routes(api))
 }
 
-/// Logs, commands in tasks, volumes and pulls. Users reach them through a scheduler, which checks and logs their
+/// Logs, commands in tasks, their ports, volumes and pulls. Users reach them through a scheduler, which checks and logs their
 /// requests, so a password gives no access.
 fn stream_routes(api: Arc<Api>) -> Router {
     let sessions = Extension(Arc::new(Semaphore::new(exec::MAX_SESSIONS)));
+    let connections = Extension(Arc::new(Semaphore::new(forward::MAX_CONNECTIONS)));
     let router = Router::new()
         .route("/engine", get(engine::report))
         .route(LOAD_PATH, get(load::show))
@@ -121,6 +125,8 @@ fn stream_routes(api: Arc<Api>) -> Router {
         .route(VOLUME_PATH, post(volume::open))
         .route(SEARCH_PATH, post(logs::search))
         .route(READ_PATH, post(logs::read))
+        .route(FORWARD_PATH, post(forward::open).layer(connections))
+        .route(CUSTOM_EXEC_PATH, post(exec::open).layer(sessions.clone()))
         .route(EXEC_PATH, post(exec::open).layer(sessions));
     require_roles(&[Role::Scheduler, Role::Master, Role::Operator], router.with_state(api))
 }

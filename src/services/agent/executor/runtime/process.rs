@@ -218,7 +218,7 @@ fn spawn_for_task(task: &TaskFile, execute: &Execute) -> Result<Pid, CheckError>
 /// Starts a command like the task's main process, with `stdio` as its standard streams.
 fn spawn_for_session(
     task: &TaskFile,
-    exec::Command { arguments, terminal }: exec::Command,
+    exec::Command { arguments, terminal, overrides }: exec::Command,
     stdio: [OwnedFd; 3],
 ) -> io::Result<Pid> {
     let (program, arguments) = arguments.split_first().ok_or(io::ErrorKind::InvalidInput)?;
@@ -240,6 +240,14 @@ fn spawn_for_session(
         unsafe {
             command.pre_exec(|| Ok(Errno::result(libc::ioctl(0, libc::TIOCSCTTY, 0)).map(drop)?))
         };
+    }
+    command.envs(overrides.variables);
+    if let Some(folder) = overrides.workdir {
+        let folder = std::ffi::CString::new(folder)?;
+        // `current_dir` would enter the folder as root. The error must differ from that for a missing program.
+        let enter = move || Ok(nix::unistd::chdir(folder.as_c_str()).map_err(|_| Errno::ENOTDIR)?);
+        // SAFETY: the closure only makes a system call with a value that it owns. It runs after `setuid`.
+        unsafe { command.pre_exec(enter) };
     }
     i32::try_from(command.spawn()?.id()).map(Pid::from_raw).map_err(io::Error::other)
 }

@@ -118,6 +118,9 @@ impl Runner {
         }
         match &self.task.container {
             Some(container) => runtime::run_in_container(container, command, client).await,
+            None if command.overrides.user.is_some() && command.overrides.user != self.task.user => {
+                Err("another user needs a container: this app is a plain command, and the user would be one of its host".into())
+            }
             None => process::run(&self.events, command, client).await,
         }
     }
@@ -125,10 +128,15 @@ impl Runner {
 
 async fn serve(stream: UnixStream, runner: Runner) -> io::Result<()> {
     stream.set_nonblocking(true)?;
-    let (reader, writer) = tokio::net::UnixStream::from_std(stream)?.into_split();
+    let (reader, mut writer) = tokio::net::UnixStream::from_std(stream)?.into_split();
     let mut reader = FrameReader::new(reader);
-    let Frame::Message(Message::Start(command)) = reader.read().await? else {
-        return Err(io::ErrorKind::InvalidData.into());
+    let command = match reader.read().await? {
+        Frame::Message(Message::Start(command)) => command,
+        Frame::Message(Message::StartCustom(command)) => {
+            Frame::from(Message::Ping).write_to(&mut writer).await?;
+            command
+        }
+        _ => return Err(io::ErrorKind::InvalidData.into()),
     };
     let (output, frames) = mpsc::channel(MAX_QUEUED_FRAMES);
     let (input, chunks) = mpsc::channel(INPUT_WINDOW);

@@ -88,11 +88,16 @@ async fn spawn(
     stdio: [OwnedFd; 3],
 ) -> Result<Spawned, SessionError> {
     let program = command.arguments.first().cloned().unwrap_or_default();
+    let workdir = command.overrides.workdir.clone();
     let (reply, spawned) = oneshot::channel();
     events.send(Event::Spawn(Spawn { command, stdio, reply })).await;
     // The exit codes are those of a shell.
-    spawned.await.map_err(|_| TASK_ENDED)?.map_err(|error| match error.kind() {
-        io::ErrorKind::NotFound => {
+    spawned.await.map_err(|_| TASK_ENDED)?.map_err(|error| match (error.kind(), workdir) {
+        (io::ErrorKind::NotADirectory, Some(folder)) => {
+            let message = format!("{folder}: no such folder, or the task's user may not enter it");
+            SessionError { code: 126, message }
+        }
+        (io::ErrorKind::NotFound, _) => {
             SessionError { code: 127, message: format!("command not found: {program}") }
         }
         _ => SessionError { code: 126, message: format!("{program}: cannot be run: {error}") },

@@ -6,9 +6,10 @@ use crate::support::{eventually, is_alive};
 use http::StatusCode;
 use mesoform_identity::Role;
 use mesoform_mesos::TaskState;
-use mesoform_streams::agent::{EXEC_PATH, Exec, TaskRef};
+use mesoform_streams::agent::{CUSTOM_EXEC_PATH, EXEC_PATH, Exec, FORWARD_PATH, TaskRef};
 use mesoform_streams::exec::{
-    CHUNK_SIZE, Command, Frame, FrameReader, INPUT_WINDOW, Message, PROTOCOL, Terminal, WindowSize,
+    CHUNK_SIZE, Command, Frame, FrameReader, INPUT_WINDOW, Message, Overrides, PROTOCOL, Terminal,
+    WindowSize,
 };
 use reqwest::Upgraded;
 use tokio::io::{ReadHalf, WriteHalf};
@@ -21,7 +22,7 @@ struct Session {
 }
 
 fn shell(line: &str) -> Command {
-    Command { arguments: ["sh", "-c", line].map(str::to_owned).into(), terminal: None }
+    Command { arguments: ["sh", "-c", line].map(str::to_owned).into(), ..Command::default() }
 }
 
 async fn request(client: &reqwest::Client, url: String, command: Command) -> reqwest::Response {
@@ -33,7 +34,8 @@ async fn request(client: &reqwest::Client, url: String, command: Command) -> req
 impl Session {
     async fn open(cluster: &Cluster, agent: &AgentProcess, command: Command) -> Self {
         let client = cluster.client(Role::Scheduler, "s1");
-        let response = request(&client, format!("https://{}{EXEC_PATH}", agent.api), command).await;
+        let path = if command.is_custom() { CUSTOM_EXEC_PATH } else { EXEC_PATH };
+        let response = request(&client, format!("https://{}{path}", agent.api), command).await;
         assert_eq!(response.status(), StatusCode::SWITCHING_PROTOCOLS);
         let (reader, writer) = tokio::io::split(response.upgrade().await.unwrap());
         Self { reader: FrameReader::new(reader), writer, stdout: Vec::new(), stderr: Vec::new() }
@@ -86,9 +88,42 @@ async fn a_command_gets_pipes_and_the_environment_of_the_task() {
     let mut session = Session::open(&cluster, &agent, shell(line)).await;
     assert_eq!((session.exit().await, session.stdout.len()), ((137, None), 3_000_000));
 
-    let missing = Command { arguments: vec!["no-such-program".into()], terminal: None };
+    let missing = Command { arguments: vec!["no-such-program".into()], ..Command::default() };
     let exit = Session::open(&cluster, &agent, missing).await.exit().await;
     assert_eq!(exit, (127, Some("command not found: no-such-program".into())));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plain_command_takes_variables_and_a_folder_but_no_other_user() {
+    let (cluster, mut master, agent) = start_agent().await;
+    master.run("web.1", "exec sleep 1000").await;
+    let run = async |overrides| {
+        let command = Command { overrides, ..shell(r#"echo "$HOME in $(pwd)""#) };
+        let mut session = Session::open(&cluster, &agent, command).await;
+        let (code, error) = session.exit().await;
+        (code, error.unwrap_or_else(|| String::from_utf8(session.stdout).unwrap()))
+    };
+    let in_folder =
+        |folder: &str| Overrides { workdir: Some(folder.into()), ..Overrides::default() };
+    let variables = [("HOME".to_owned(), "a b=c".to_owned())].into();
+    assert_eq!(run(Overrides { variables, ..in_folder("/") }).await, (0, "a b=c in /\n".into()));
+    let refusal = "missing: no such folder, or the task's user may not enter it";
+    assert_eq!(run(in_folder("missing")).await, (126, refusal.into()));
+    let (code, error) =
+        run(Overrides { user: Some("daemon".into()), ..Overrides::default() }).await;
+    assert!(code == 125 && error.starts_with("another user needs a container"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_certificates_of_the_control_plane_may_forward_or_run_custom_commands() {
+    let (cluster, _master, agent) = start_agent().await;
+    for path in [FORWARD_PATH, CUSTOM_EXEC_PATH] {
+        for (client, scheme) in [(client(), "http"), (cluster.client(Role::Agent, "h1"), "https")] {
+            let response =
+                request(&client, format!("{scheme}://{}{path}", agent.api), shell("true"));
+            assert_eq!(response.await.status(), StatusCode::FORBIDDEN, "{scheme} {path}");
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

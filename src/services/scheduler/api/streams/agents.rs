@@ -7,11 +7,11 @@ use mesoform_api::agents::{AgentRow, AgentState, EngineReport};
 use mesoform_errors::cause;
 use mesoform_gateway::{AgentDirectory, client};
 use mesoform_streams::agent::{
-    EXEC_PATH, Exec, FoundTask, LISTENERS_PATH, Listeners, MAX_WAIT, READ_PATH, Read, SEARCH_PATH,
-    Search, TaskOutput,
+    Exec, FORWARD_PATH, Forward, FoundTask, LISTENERS_PATH, Listeners, MAX_WAIT, READ_PATH, Read,
+    SEARCH_PATH, Search, TaskOutput,
 };
-use mesoform_streams::exec;
 use mesoform_streams::transfer::{self, OpenVolume};
+use mesoform_streams::{exec, forward};
 use reqwest::{RequestBuilder, Response, Upgraded};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -123,7 +123,12 @@ impl Agents {
 
     /// Starts a command, and returns the connection to its executor.
     pub async fn exec(&self, agent_id: &str, exec: &Exec) -> Result<Upgraded, String> {
-        self.upgrade(agent_id, EXEC_PATH, exec::PROTOCOL, exec).await
+        self.upgrade(agent_id, exec.path(), exec::PROTOCOL, exec).await
+    }
+
+    /// Returns a connection that the agent relays to a port of an instance.
+    pub async fn forward(&self, agent_id: &str, request: &Forward) -> Result<Upgraded, String> {
+        self.upgrade(agent_id, FORWARD_PATH, forward::PROTOCOL, request).await
     }
 
     pub async fn open_volume(

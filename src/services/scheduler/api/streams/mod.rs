@@ -14,6 +14,7 @@ use super::role::LeaderHandle;
 use http::StatusCode;
 use mesoform_api::routes::{self, RouteId};
 use mesoform_gateway::AgentDirectory;
+use mesoform_streams::exec::Overrides;
 use std::str::FromStr;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -22,12 +23,14 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 const MAX_LOG_READERS: usize = 128;
 /// The maximum number of commands, and also of connections to ports.
 const MAX_SESSIONS: usize = 256;
+const MAX_FORWARDED_CONNECTIONS: usize = 512;
 
 pub struct Streams {
     pub agents: Agents,
     log_readers: Arc<Semaphore>,
     commands: Arc<Semaphore>,
     connections: Arc<Semaphore>,
+    forwarded_connections: Arc<Semaphore>,
 }
 
 impl Streams {
@@ -40,6 +43,7 @@ impl Streams {
             log_readers: Arc::new(Semaphore::new(MAX_LOG_READERS)),
             commands: Arc::new(Semaphore::new(MAX_SESSIONS)),
             connections: Arc::new(Semaphore::new(MAX_SESSIONS)),
+            forwarded_connections: Arc::new(Semaphore::new(MAX_FORWARDED_CONNECTIONS)),
         })
     }
 
@@ -52,7 +56,9 @@ impl Streams {
         let route = routes::find(&request.method, &request.parts())?.0;
         Some(match route.id {
             RouteId::ReadLogs | RouteId::ResumeLogs => logs::open(self, handle, request).await,
-            RouteId::Exec => sessions::exec(self, handle, request).await,
+            RouteId::Exec => sessions::exec(self, handle, request, Overrides::default()).await,
+            RouteId::ExecCustom => sessions::exec_custom(self, handle, request).await,
+            RouteId::Forward => sessions::forward(self, handle, request).await,
             RouteId::Connect => sessions::connect(self, handle, request).await,
             _ => return None,
         })

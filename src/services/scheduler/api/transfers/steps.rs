@@ -201,7 +201,7 @@ impl Steps {
     pub async fn run(&self, instance: &Instance, arguments: &[&str]) -> io::Result<Channel> {
         let command = exec::Command {
             arguments: arguments.iter().copied().map(String::from).collect(),
-            terminal: None,
+            ..exec::Command::default()
         };
         let exec = Exec { task: task_of(instance.task_id(), &self.handle.view().state), command };
         let opened = self.agents.exec(&instance.agent_id, &exec).await;

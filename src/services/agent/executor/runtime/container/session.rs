@@ -4,13 +4,15 @@ use super::exec::{self, POLL_INTERVAL};
 use crate::container::Container;
 use crate::engine::{Engine, REQUEST_TIMEOUT};
 use crate::executor::session::{Client, SessionError, hang_up, read_chunk};
+use axum::body::{Body, to_bytes};
 use bollard::Docker;
 use bollard::exec::ResizeExecOptions;
 use bollard::models::ExecConfig;
 use http::{Request, StatusCode, header};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
-use mesoform_streams::exec::{Command, Frame, WindowSize};
+use mesoform_streams::exec::{Command, Frame, Overrides, WindowSize};
+use serde_json::Value;
 use std::path::Path;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::net::UnixStream;
@@ -22,6 +24,7 @@ use tokio::time::{sleep, timeout};
 const DETACH_KEYS: &str = "ctrl-^,ctrl-],ctrl-^,ctrl-],ctrl-^";
 /// The first byte of the header of a piece of standard error.
 const STDERR: u8 = 2;
+const MAX_ERROR_BYTES: usize = 8 << 10;
 
 pub async fn run_in_container(
     container: &Container,
@@ -63,16 +66,23 @@ pub async fn run_in_container(
     result
 }
 
-/// User, environment, working directory and privileges are those of the container.
+/// The command has the container's privileges. Without overrides, it also has its user, environment and working directory.
 fn config(command: Command) -> ExecConfig {
+    let Overrides { user, mut variables, workdir } = command.overrides;
     let terminal = command.terminal.as_ref();
+    if let Some(terminal) = terminal {
+        variables.entry("TERM".to_owned()).or_insert_with(|| terminal.name.clone());
+    }
+    let variables = Vec::from_iter(variables.iter().map(|(name, value)| format!("{name}={value}")));
     ExecConfig {
         attach_stdin: Some(true),
         attach_stdout: Some(true),
         attach_stderr: Some(true),
         detach_keys: Some(DETACH_KEYS.to_owned()),
         tty: Some(terminal.is_some()),
-        env: terminal.map(|terminal| vec![format!("TERM={}", terminal.name)]),
+        env: (!variables.is_empty()).then_some(variables),
+        user,
+        working_dir: workdir,
         console_size: terminal.map(|it| vec![it.size.rows.into(), it.size.columns.into()]),
         cmd: Some(command.arguments),
         ..ExecConfig::default()
@@ -94,7 +104,10 @@ async fn start(socket: &Path, id: &str, has_terminal: bool) -> Result<Upgraded, 
     let response = sender.send_request(request).await?;
     if response.status() != StatusCode::SWITCHING_PROTOCOLS {
         let status = response.status();
-        return Err(format!("the container engine does not start the command: {status}").into());
+        let body = to_bytes(Body::new(response.into_body()), MAX_ERROR_BYTES).await;
+        let body: Value = serde_json::from_slice(&body.unwrap_or_default()).unwrap_or_default();
+        let cause = body["message"].as_str().map_or_else(|| status.to_string(), str::to_owned);
+        return Err(format!("the container engine does not start the command: {cause}").into());
     }
     Ok(hyper::upgrade::on(response).await?)
 }
