@@ -35,6 +35,9 @@ pub struct AppStatus {
     pub ready: usize,
     pub cpus: f64,
     pub mem: f64,
+    /// Whether an instance may use any amount of memory. `mem` is then only its reservation.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub unlimited_mem: bool,
     pub image: Option<String>,
     /// The names of the containers of a pod.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -247,6 +250,9 @@ pub struct InstanceStatus {
     pub state: InstanceState,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub index: Option<u32>,
+    /// The number in the host name of a Compose service's container.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub number: Option<usize>,
     /// Whether it has an older configuration.
     pub outdated: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]

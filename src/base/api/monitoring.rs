@@ -203,6 +203,9 @@ pub struct LoadReport {
     /// The parts of `now`, by host.
     #[serde(default)]
     pub hosts: BTreeMap<String, HostLoad>,
+    /// Without the parameter `app`: what all instances of each app use, by its id.
+    #[serde(default)]
+    pub apps: BTreeMap<String, Load>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

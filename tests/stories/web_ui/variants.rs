@@ -91,6 +91,8 @@ fn manage_group(browser: &Browser, cluster: &Cluster<'_>) {
     browser.click("JSON");
     browser.fill("Definition as JSON", "{");
     browser.expect("This is not valid JSON");
+    browser.fill("Definition as JSON", "services: {web: {image: nginx}}");
+    browser.expect("mesoform compose up");
     browser.evaluate(&format!("paste('Definition as JSON', {})", json!(group.to_string())));
     browser.expect("Creates /shop/api");
     browser.check_screen();

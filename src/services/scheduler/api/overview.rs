@@ -88,6 +88,7 @@ fn app_status(view: &View, id: &AppId, waiting: Option<String>, now: Timestamp) 
     let scaling = app.and_then(|app| scaling::of(view, app));
     let is_automatic = scaling.as_ref().is_some_and(|it| it.metric.is_some() && !it.paused);
     let docker = app.and_then(|app| app.container.as_ref()?.docker.as_ref());
+    let memory_limit = app.and_then(|app| app.resource_limits?.mem);
     let status = AppStatus {
         verdict: None,
         undoes_failure: view.state.locks(id).any(|lock| {
@@ -127,6 +128,7 @@ fn app_status(view: &View, id: &AppId, waiting: Option<String>, now: Timestamp) 
         ready: count_ready(stable, false),
         cpus: app.map_or(0.0, |app| app.cpus),
         mem: app.map_or(0.0, |app| app.mem),
+        unlimited_mem: memory_limit.is_some_and(|limit| limit.amount().is_none()),
         image: docker.map(|docker| docker.image.clone()),
         containers: app.map(AppDefinition::container_names).unwrap_or_default(),
         deployment,
@@ -210,6 +212,7 @@ fn instance_status(
         ports: instance.ports.clone(),
         state,
         index: instance.index,
+        number: instance.number,
         outdated: app.is_none_or(|app| app.config_version() != instance.config_version),
         canary: false,
         old_secrets: view.state.old_secrets(instance),

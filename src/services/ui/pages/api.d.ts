@@ -139,6 +139,7 @@ declare namespace Api {
     ready: number;
     cpus: number;
     mem: number;
+    unlimitedMem?: boolean;
     image: string | null;
     containers?: Array<string>;
     deployment: string | null;
@@ -497,6 +498,7 @@ declare namespace Api {
     host: string;
     address: string;
     host_key: string | null;
+    joined_at: Timestamp;
     is_expected: boolean;
   };
   type JoinedAgentList = {
@@ -526,6 +528,7 @@ declare namespace Api {
     day: Array<LoadPoint>;
     missing: Array<string>;
     hosts: Record<string, HostLoad>;
+    apps: Record<string, Load>;
   };
   type LogEvent = {
     type: "instance";
@@ -726,6 +729,7 @@ declare namespace Api {
   type ResolvedImage = {
     digest: string;
     resolvedAt: Timestamp;
+    isPulled?: boolean;
   };
   type Retention = {
     keepSeconds: number;

@@ -3,6 +3,7 @@
 use super::Monitoring;
 use crate::api::reply::{self, HandlerResult};
 use crate::api::request::{ApiRequest, app_id};
+use crate::model::AppId;
 use futures::{StreamExt as _, stream};
 use mesoform_api::agents::{AgentRow, AgentState};
 use mesoform_api::monitoring::{HostLoad, Load, LoadPoint, LoadReport};
@@ -35,6 +36,13 @@ impl Monitoring {
             if let Some(now) = load.now.get(&name) {
                 *report.now.get_or_insert_default() += *now;
                 report.hosts.insert(host, HostLoad { now: *now, capacity: load.capacity });
+            }
+            if name.is_empty() {
+                for (path, now) in load.now.iter().filter(|(path, _)| !path.is_empty()) {
+                    if let Some(app) = AppId::from_safe_path(path) {
+                        *report.apps.entry(app.to_string()).or_default() += *now;
+                    }
+                }
             }
             load.day.iter().for_each(|point| *day.entry(point.time).or_default() += point.load);
         }

@@ -40,3 +40,14 @@ async fn changes_name_only_their_topics() {
     scheduler.send("PUT", "/mesoform/drained/h9", "").await;
     assert!(next().await.ends_with(b"\"agents\"]}\n\n"));
 }
+
+#[tokio::test]
+async fn the_overview_says_which_apps_have_no_memory_limit() {
+    let scheduler = scheduler();
+    for (id, limit) in [("/free", json!("unlimited")), ("/limited", json!(512))] {
+        let app = json!({ "id": id, "cmd": "x", "cpus": 0.1, "resourceLimits": { "mem": limit } });
+        scheduler.send("POST", "/v2/apps", app).await;
+    }
+    let apps = scheduler.get("/mesoform/overview").await.json()["apps"].take();
+    assert_eq!([&apps[0]["unlimitedMem"], &apps[1]["unlimitedMem"]], [&json!(true), &json!(null)]);
+}

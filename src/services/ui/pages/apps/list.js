@@ -2,11 +2,12 @@
 
 import { address, crumbsOf, groupAddress, groupsAbove, parameter, setParameters } from "../core/address.js";
 import { withQuery } from "../core/api.js";
-import { capitalize, count, matches, mebibytes, number, sum } from "../core/format.js";
+import { capitalize, count, MEBIBYTE, matches, mebibytes, number, sum } from "../core/format.js";
 import { load } from "../core/resources.js";
 import { isReadOnly } from "../core/session.js";
 import { icon } from "../parts/icons.js";
 import { button, choice, empty, externalLink, time, whenLoaded } from "../parts/layout.js";
+import { loadReport } from "../parts/load.js";
 import { menu } from "../parts/menu.js";
 import { problemNotice } from "../parts/problems.js";
 import { pagedTable, pageOf, sorted, tableSearch } from "../parts/table.js";
@@ -24,7 +25,25 @@ const MAX_PROBLEMS = 4;
 /** @param {Row} row */
 const cpus = ({ app, apps }) => app?.cpus ?? sum(apps, (each) => each.cpus * each.wanted);
 /** @param {Row} row */
-const memory = ({ app, apps }) => app?.mem ?? sum(apps, (each) => each.mem * each.wanted);
+const memory = ({ app, apps }) => (app ? instanceMemory(app) : sum(apps, (each) => instanceMemory(each) * each.wanted));
+
+/**
+ * The MiB of one instance. Without a limit, `mem` says nothing about the use, so this is the use; 0 if it is unknown.
+ * @param {Api.AppStatus} app
+ */
+function instanceMemory({ id, mem, unlimitedMem, running }) {
+  if (!unlimitedMem) return mem;
+  const used = loadReport({}).data?.apps?.[id]?.memoryBytes ?? 0;
+  return running > 0 ? used / running / MEBIBYTE : 0;
+}
+
+/** @param {Row} row */
+function memoryCell(row) {
+  const size = memory(row);
+  if (size === 0 && row.apps.some((app) => app.unlimitedMem)) return "no limit";
+  if (!row.app) return `${mebibytes(size)} in all`;
+  return mebibytes(size) + (row.app.unlimitedMem ? " used" : "");
+}
 
 /** @type {Record<string, (row: Row) => string | number>} */
 const SORT_KEYS = {
@@ -172,12 +191,7 @@ function columns() {
     { title: "Instances", sort: "-instances", cell: ({ apps }) => (apps.length > 0 ? instanceMeter(apps) : "") },
     { title: "Details", kind: "wide", cell: ({ id, app }) => (app ? detailsCell(app, addresses?.apps[id]) : "") },
     { title: "CPUs", sort: "-cpus", kind: "number", cell: (row) => number(cpus(row)) + (row.app ? "" : " in all") },
-    {
-      title: "Memory",
-      sort: "-mem",
-      kind: "number",
-      cell: (row) => mebibytes(memory(row)) + (row.app ? "" : " in all"),
-    },
+    { title: "Memory", sort: "-mem", kind: "number", cell: memoryCell },
     { title: "Changed", sort: "-changed", kind: "number", cell: ({ app }) => time(app?.version) },
     ...(isReadOnly() ? [] : [controls]),
   ];

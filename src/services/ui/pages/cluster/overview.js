@@ -6,7 +6,7 @@ import { load } from "../core/resources.js";
 import { bar } from "../parts/graphics.js";
 import { badge, card, empty, link, stat, whenLoaded } from "../parts/layout.js";
 import { loadStats } from "../parts/load.js";
-import { loadHealth, problemNotice, problems } from "../parts/problems.js";
+import { hasFailures, loadHealth, problemNotice } from "../parts/problems.js";
 import { html, nothing } from "../vendor/lit-html.js";
 import { AGENT_TOPICS, agentState, resourceStats } from "./agents.js";
 
@@ -34,7 +34,7 @@ export function clusterScreen() {
   const agents = load(`/mesoform/agents?sort=host&limit=${MAX_SQUARES}`, { on: AGENT_TOPICS });
   return {
     title: "Cluster",
-    badge: health && (problems().length === 0 ? badge("good", "healthy") : badge("warn", "degraded")),
+    badge: health && (hasFailures() ? badge("warn", "degraded") : badge("good", "healthy")),
     subtitle: health?.cluster,
     body: [problemNotice(), whenLoaded(agents, resources), health && services(health)],
   };

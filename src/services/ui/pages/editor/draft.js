@@ -9,6 +9,8 @@ import { draw, redraw } from "../core/state.js";
 
 /** The pause in typing after which the scheduler checks the draft. */
 const CHECK_DELAY_MS = 400;
+/** A project needs its other files, such as `.env` and the folders to build. */
+const COMPOSE_ADVICE = 'This is a Compose file. To deploy it, run "mesoform compose up" in its folder.';
 
 export class Draft {
   /** @type {"form" | "json"} */
@@ -119,6 +121,7 @@ export class Draft {
     if (this.mode === "form") return { value: this.definition, mistakes: this.#repeatedNames() };
     const { value, error } = this.#parsed;
     if (error) return { mistakes: [{ path: "/", message: `This is not valid JSON or YAML: ${error}` }] };
+    if (isComposeFile(value)) return { mistakes: [{ path: "/", message: COMPOSE_ADVICE }] };
     const id = this.original?.id;
     const isSameApp = !id || (isApp(value) && (value.id === id || `/${value.id}` === id));
     return { value, mistakes: isSameApp ? [] : [{ path: "/id", message: `must remain "${id}"` }] };
@@ -204,4 +207,9 @@ async function dryRun(value, signal) {
  */
 function isApp(value) {
   return isObject(value) && !("apps" in value) && !("pods" in value) && !("groups" in value);
+}
+
+/** @param {unknown} value */
+function isComposeFile(value) {
+  return isObject(value) && "services" in value && !("id" in value);
 }

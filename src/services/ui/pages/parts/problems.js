@@ -20,11 +20,24 @@ export function loadHealth() {
  * @returns {View[]}
  */
 export function problems() {
-  const health = loadHealth().data;
-  if (!health?.schedulers.some(({ leader }) => leader)) return health?.problems.map(capitalize) ?? [];
-  /** @type {Resource<Api.ProblemList>} */
-  const list = load("/mesoform/problems", { every: 2000 });
+  const list = loadProblems();
+  if (!list) return loadHealth().data?.problems.map(capitalize) ?? [];
   return [...(list.data?.problems ?? []), ...(list.data?.warnings ?? [])].map(line);
+}
+
+/** Whether something fails. A warning alone is no failure. */
+export function hasFailures() {
+  const list = loadProblems();
+  return (list ? (list.data?.problems ?? []) : problems()).length > 0;
+}
+
+/**
+ * Undefined without a leading scheduler.
+ * @returns {Resource<Api.ProblemList> | undefined}
+ */
+function loadProblems() {
+  const hasLeader = loadHealth().data?.schedulers.some(({ leader }) => leader);
+  return hasLeader ? load("/mesoform/problems", { every: 2000 }) : undefined;
 }
 
 /** @param {Api.CurrentProblem} problem */
