@@ -13,6 +13,7 @@ mod delivery;
 mod fetching;
 mod file_modules;
 mod finding_the_cluster;
+mod forwarding;
 mod hosts;
 mod images;
 mod init;
