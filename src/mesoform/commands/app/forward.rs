@@ -19,9 +19,12 @@ use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Semaphore;
 
 /// An agent forwards no more than this, either.
 const MAX_CONNECTIONS: usize = 256;
+/// Each connection begins with TLS handshakes on two or three hosts. A burst waits here, where no time limit runs.
+const MAX_STARTING: usize = 8;
 /// The pause after a failure to accept, such as a lack of file descriptors.
 const ACCEPT_DELAY: Duration = Duration::from_millis(100);
 
@@ -56,6 +59,7 @@ async fn forward(session: &Session, id: &str, mappings: &[PortMapping]) -> anyho
             json!({ "address": address, "localPort": address.port(), "port": remote, "id": id });
         session.say(&line, "listening", fields)?;
     }
+    let starting = Semaphore::new(MAX_STARTING);
     let mut connections = FuturesUnordered::new();
     loop {
         let accepts = ports.iter().map(|port| Box::pin(port.accept(session)));
@@ -64,7 +68,7 @@ async fn forward(session: &Session, id: &str, mappings: &[PortMapping]) -> anyho
             Some(()) = connections.next() => continue,
         };
         if connections.len() < MAX_CONNECTIONS {
-            connections.push(port.serve(session, id, socket));
+            connections.push(port.serve(session, id, socket, &starting));
         } else {
             port.report(
                 session,
@@ -121,9 +125,12 @@ impl Port {
     }
 
     /// The scheduler chooses the instance for each connection, so the next one reaches a replacement.
-    async fn serve(&self, session: &Session, id: &str, socket: TcpStream) {
+    async fn serve(&self, session: &Session, id: &str, socket: TcpStream, starting: &Semaphore) {
         let call = target(Forward, id, None).with("port", self.remote);
-        let connection = match session.client.upgrade(&call.target, PROTOCOL).await {
+        let turn = starting.acquire().await;
+        let upgraded = session.client.upgrade(&call.target, PROTOCOL).await;
+        drop(turn);
+        let connection = match upgraded {
             Ok(connection) => connection,
             Err(error) => {
                 let _ = socket.set_zero_linger();

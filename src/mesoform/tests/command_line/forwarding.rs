@@ -5,6 +5,7 @@ use crate::local_cluster::Cluster;
 use mesoform_skip::Port;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use reqwest::StatusCode;
 use serde_json::{Value, json};
 use std::io::{self, BufRead as _, BufReader, Lines, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -146,6 +147,15 @@ async fn variables_of_a_command_are_checked_and_not_logged() {
     }
     let log = cluster.folder.read("data/var/log/scheduler.log");
     assert!(log.contains("POST /mesoform/exec/custom") && !log.contains("hunter2"), "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_older_cluster_is_named_as_the_cause() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let line = format!("app forward db 0:5432 --url http://{}", listener.local_addr().unwrap());
+    let unknown = (StatusCode::NOT_FOUND, r#"{"message":"URI not found"}"#);
+    tokio::spawn(axum::serve(listener, axum::Router::new().fallback(unknown)).into_future());
+    mesoform(&line).expect_code(REFUSED).expect_text("`mesoform up` upgrades them");
 }
 
 #[test]
