@@ -427,6 +427,7 @@ declare namespace Api {
     ports: Array<number>;
     state: InstanceState;
     index?: number | null;
+    number?: number | null;
     outdated: boolean;
     canary?: boolean;
     old_secrets?: Array<string>;
