@@ -160,6 +160,17 @@ pub fn images_run_in_a_local_cluster(host: &Host, engine: &str, options: &str) {
     let tasks = || host.run(&format!("curl -s {apps}/local/tasks")).stdout;
     eventually("the app runs", TIMEOUT, || tasks().contains("TASK_RUNNING"));
     assert_eq!(host.run(&format!("{engine} ps -q")).text().lines().count(), 1);
-    host.run("systemctl stop local").expect_success();
+
+    let container = json!({ "type": "DOCKER", "docker": { "image": "example/webapp:v1" } });
+    let networks = json!([{ "mode": "container/bridge" }]);
+    let app = json!({ "id": "/unpublished", "container": container, "networks": networks });
+    host.run(&format!("curl -sf {apps} -H 'Content-Type: application/json' -d '{app}'"))
+        .expect_success();
+    let forward = "/srv/mesoform app forward unpublished 7080:80 --url http://127.0.0.1:8080";
+    host.run(&format!("systemd-run --unit=forward --collect {forward}")).expect_success();
+    eventually("the port is forwarded", TIMEOUT, || {
+        host.run("curl -s http://127.0.0.1:7080").has_output("FROM_IMAGE=yes")
+    });
+    host.run("systemctl stop forward local").expect_success();
     assert_eq!(host.run(&format!("{engine} ps -aq")).expect_success().text(), "");
 }
