@@ -79,6 +79,9 @@ names! {
 pub struct ResolvedImage {
     pub digest: String,
     pub resolved_at: Timestamp,
+    /// `mesoform compose pull` has found it, so the next release replaces the running image.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_pulled: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -212,6 +212,24 @@ pub struct CommandRequest {
     pub no_entrypoint: bool,
     /// Repeat the app's migration, in place of `args`.
     pub migration: bool,
+    /// Run the command of the instances, in place of `args`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub own_command: bool,
+    /// With `volumes`: it is the risk `run-twice` if an instance writes to one of them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub guards_volumes: bool,
+    /// They replace the app's variables of the same names.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub variables: BTreeMap<String, String>,
+    /// The user in the container.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
+    /// The working folder in the container.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub workdir: Option<String>,
+    /// The program that replaces the image's entry point; empty for none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub entrypoint: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

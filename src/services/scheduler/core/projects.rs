@@ -38,6 +38,8 @@ impl State {
         staying: &[Arc<AppDefinition>],
     ) -> Project {
         let mut restored = earlier.clone();
+        // The next release must not bring back an image that has failed, or that a user has rejected.
+        restored.images.values_mut().for_each(|image| image.is_pulled = false);
         let Some(present) = self.projects.get(earlier.group.as_str()) else { return restored };
         for app in staying {
             let services = present.services.iter().filter(|(_, id)| *id == app.id.as_str());

@@ -1,7 +1,10 @@
 //! Commands that run once with the definition of an app: the migration before a release, and those of users.
 
 use super::resource_limits::{ResourceLimit, ResourceLimits};
-use super::{AppDefinition, AppId, Problems, UnreachableStrategy, Volume, VolumeMode, additions};
+use super::{
+    AppDefinition, AppId, EnvValue, Parameter, Problems, UnreachableStrategy, Volume, VolumeMode,
+    additions,
+};
 use mesoform_api::labels::{FILL, PRE_DEPLOY, PRE_DEPLOY_VOLUMES, VOLUMES_OF};
 use mesoform_api::releases::CommandRequest;
 
@@ -104,15 +107,48 @@ impl AppDefinition {
         }
         let line = shlex::try_join(request.args.iter().map(String::as_str)).ok()?;
         let mut run = self.command_run(id, SINGLE_RUN_LABEL, request.volumes);
-        match self.uses_entry_point() && !request.no_entrypoint {
-            true => run.args.clone_from(&request.args),
-            false => run.cmd = Some(format!("exec {line}")),
+        if request.own_command {
+            (run.cmd, run.args) = (self.cmd.clone(), self.args.clone());
+        } else if self.uses_entry_point() && !request.no_entrypoint {
+            run.args.clone_from(&request.args);
+        } else {
+            run.cmd = Some(format!("exec {line}"));
         }
+        run.change_process(request);
         if !request.volumes {
             run.labels.retain(|name, _| ![VOLUMES_OF.name, FILL.name].contains(&name.as_str()));
             run.container.iter_mut().for_each(|it| it.volumes.retain(|it| !self.may_be_in_use(it)));
         }
         Some(run)
+    }
+
+    /// Applies the variables, the user, the folder and the entry point of `request`.
+    fn change_process(&mut self, request: &CommandRequest) {
+        let variables = request.variables.clone().into_iter();
+        self.env.extend(variables.map(|(name, value)| (name, EnvValue::Text(value))));
+        let Some(image) = self.container.as_mut().and_then(|it| it.docker.as_mut()) else { return };
+        for (key, value) in [
+            ("user", &request.user),
+            ("workdir", &request.workdir),
+            ("entrypoint", &request.entrypoint),
+        ] {
+            let Some(value) = value else { continue };
+            image.parameters.retain(|parameter| parameter.key != key);
+            image.parameters.push(Parameter { key: key.to_owned(), value: value.clone() });
+        }
+    }
+
+    /// The volumes and the host's folders to which its tasks can write.
+    pub fn written_data(&self) -> impl Iterator<Item = &str> {
+        let volumes = self.container.iter().flat_map(|container| &container.volumes);
+        volumes.filter_map(|volume| match volume {
+            Volume::Host { host_path, mode: VolumeMode::Rw, .. } if self.may_be_in_use(volume) => {
+                let in_sandbox = host_path.trim_start_matches("./").split('/').next();
+                in_sandbox.filter(|name| !name.is_empty()).or(Some(host_path.as_str()))
+            }
+            Volume::External { external, mode: VolumeMode::Rw, .. } => Some(external.name.as_str()),
+            _ => None,
+        })
     }
 
     /// Whether `volume` is a folder with the data of an instance, and no copy for each task.

@@ -17,6 +17,31 @@ const KEPT_PER_APP: usize = 10;
 const MAX_RECORDS: usize = 1000;
 const MAX_OPEN_PER_APP: usize = 10;
 const MAX_COMMAND_BYTES: usize = 64 << 10;
+const NO_COMMAND: &str = "must be a command of at most 64 KiB";
+
+fn check_request(app: &AppDefinition, request: &CommandRequest) -> Result<(), Refusal> {
+    let bytes: usize = request.args.iter().map(|arg| arg.len() + 1).sum();
+    let has_entrypoint = request.entrypoint.as_ref().is_some_and(|program| !program.is_empty());
+    let needs_args = !(request.migration || request.own_command || has_entrypoint);
+    if bytes > MAX_COMMAND_BYTES || needs_args && bytes < 2 {
+        return Err(invalid("/args", NO_COMMAND));
+    }
+    let of_container = [&request.user, &request.workdir, &request.entrypoint];
+    let texts = request.variables.iter().flat_map(|(name, value)| [name, value]);
+    let texts = Vec::from_iter(texts.chain(of_container.into_iter().flatten()));
+    if request.migration && !texts.is_empty() {
+        Err(invalid("/migration", "excludes `variables`, `user`, `workdir` and `entrypoint`"))
+    } else if of_container.iter().any(|text| text.is_some()) && !app.needs_image() {
+        Err(invalid("/user", "`user`, `workdir` and `entrypoint` need an app with an image"))
+    } else if request.variables.keys().any(|name| name.is_empty() || name.contains('='))
+        || texts.iter().any(|text| text.contains('\0'))
+        || texts.iter().map(|text| text.len()).sum::<usize>() > MAX_COMMAND_BYTES
+    {
+        Err(invalid("/variables", "must have names without `=`, no zero bytes, and at most 64 KiB"))
+    } else {
+        Ok(())
+    }
+}
 
 impl Core {
     pub(in crate::core) fn run_once(
@@ -27,16 +52,16 @@ impl Core {
         output: &mut Output,
     ) -> Result<CommandResult, Refusal> {
         let app = self.version_for_command(id, request)?;
+        check_request(&app, request)?;
+        if request.volumes && request.guards_volumes {
+            self.take_risks(self.state.risk_of_command_beside_writer(&app).as_slice(), now)?;
+        }
         self.latest_version = self.next_version(now);
         let run = AppId::of_job_run(
             &format!("run{id}"),
             self.latest_version.millis().unsigned_abs() * 10_000,
         );
-        let bytes: usize = request.args.iter().map(|it| it.len() + 1).sum();
-        let run = app
-            .single_run(run, request)
-            .filter(|_| request.migration || (2..=MAX_COMMAND_BYTES).contains(&bytes));
-        let run = run.ok_or_else(|| invalid("/args", "must be a command of at most 64 KiB"))?;
+        let run = app.single_run(run, request).ok_or_else(|| invalid("/args", NO_COMMAND))?;
         let paths = |app: &AppDefinition| {
             BTreeSet::from_iter(
                 app.container

@@ -1,6 +1,7 @@
 use super::simulation::{Simulation, id};
-use crate::core::{Command, Definitions};
+use crate::core::{Command, Definitions, Refusal};
 use mesoform_api::projects::Project;
+use mesoform_api::releases::CommandRequest;
 use mesoform_mesos::TaskState;
 use serde_json::json;
 
@@ -106,4 +107,40 @@ fn each_agent_that_an_app_could_move_to_holds_its_image() {
     simulation.put(WEB, json!({ "constraints": [["rack", "LIKE", "r1"]] })).unwrap();
     assert_eq!(spares(simulation), [0, 0, 0], "its release has not ended");
     assert_eq!(spares(run(simulation).expect_deployed()), [1, 0, 1]);
+}
+
+#[test]
+fn a_command_beside_the_writer_of_a_volume_is_a_risk() {
+    let mut simulation = with_service();
+    let mount =
+        |mode| json!({ "hostPath": "volume.rows/data", "containerPath": "/rows", "mode": mode });
+    let rows = json!({ "containerPath": "volume.rows", "mode": "RW", "persistent": { "size": 1 } });
+    let service = |name: &str, volumes, owner: Option<&str>| {
+        let mut app =
+            json!({ "id": name, "container": { "docker": { "image": "db" }, "volumes": volumes } });
+        owner.into_iter().for_each(|id| app["labels"]["MESOFORM_VOLUMES_OF"] = json!(id));
+        app
+    };
+    run(simulation.create(service("/shop/db", json!([rows, mount("RW")]), None)));
+    run(simulation.create(service("/shop/reader", json!([mount("RO")]), Some("/shop/db"))));
+    let mut tool = service("/shop/tool", json!([mount("RW")]), Some("/shop/db"));
+    tool["instances"] = json!(0);
+    run(simulation.create(tool));
+    let is_risky = |simulation: &mut Simulation, app: &str| {
+        let request = CommandRequest {
+            own_command: true,
+            volumes: true,
+            guards_volumes: true,
+            user: Some("postgres".to_owned()),
+            ..CommandRequest::default()
+        };
+        match simulation.own_command(Command::RunOnce { app: id(app), request }, &[]) {
+            Err(Refusal::Risky(open)) => open.risks[0].kind == "run-twice",
+            result => result.map(|_| false).unwrap(),
+        }
+    };
+    let apps = ["/shop/db", "/shop/tool", "/shop/reader", WEB];
+    assert_eq!(apps.map(|app| is_risky(&mut simulation, app)), [true, true, false, false]);
+    simulation.put("/shop/db", json!({ "instances": 0 })).unwrap();
+    assert!(!is_risky(run(&mut simulation), "/shop/db"));
 }

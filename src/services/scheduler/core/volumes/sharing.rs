@@ -63,6 +63,36 @@ impl State {
         })
     }
 
+    /// The risk if a command of `app` would write to a volume beside an instance of its group.
+    pub(in crate::core) fn risk_of_command_beside_writer(
+        &self,
+        app: &AppDefinition,
+    ) -> Option<Risk> {
+        let written = BTreeSet::from_iter(app.written_data());
+        let owners = |app: &AppDefinition| [app.volumes_of(), vec![app.id.clone()]].concat();
+        let is_same_data = |other: &AppDefinition, name: &str| {
+            // The names of anonymous volumes are unique only within an app.
+            let is_common = SHARED_IN_COMPOSE.iter().any(|kind| name.starts_with(kind));
+            written.contains(name) && (other.id == app.id || is_common || name.starts_with('/'))
+        };
+        let writer = self.apps.values().find(|other| {
+            owners(other).iter().any(|owner| owners(app).contains(owner))
+                && other.written_data().any(|name| is_same_data(other, name))
+                && (other.instances > 0 || self.instances_of(&other.id).any(|it| it.is_active()))
+        })?;
+        Some(Risk::new(
+            RiskKind::RunTwice,
+            format!(
+                "the command would write to a volume beside {}; a database loses its data that way",
+                writer.id
+            ),
+            format!(
+                "`mesoform compose exec` runs it in the instance itself. If the programs can share their files, add `--allow {}` before the service",
+                RiskKind::RunTwice
+            ),
+        ))
+    }
+
     /// The instance of `owner` whose volumes `app` mounts. There is none while the choice is ambiguous, or a volume is missing.
     fn volume_owner(&self, app: &AppDefinition, owner: &AppId) -> Option<&Arc<Instance>> {
         let mut all = self.with_reservation_of(owner).filter(|it| it.has_usable_volumes());

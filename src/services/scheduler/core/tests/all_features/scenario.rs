@@ -96,8 +96,11 @@ impl<'a> Scenario<'a> {
             }
             Step::Rollback(app) => self.roll_back(app),
             Step::RunOnce(app) => {
-                let request =
-                    CommandRequest { args: vec!["work".into()], ..CommandRequest::default() };
+                let request = CommandRequest {
+                    args: vec!["work".into()],
+                    variables: [("DRY_RUN".to_owned(), "1".to_owned())].into(),
+                    ..CommandRequest::default()
+                };
                 self.request(Command::RunOnce { app: id(app), request });
             }
             Step::RemoveSecret(number) => self.remove_secret(number),
