@@ -16,9 +16,9 @@ mod tests;
 mod translate;
 
 pub use context::{Build, Dockerfile};
-pub use read::{Project, Sources, is_compose};
+pub use read::{FILE_NAMES, Project, Sources, is_compose};
 pub use remarks::{Remark, Remarks};
 pub use translate::{
     App, Image, ImageFacts, PathUse, PullPolicy, Secret, Surroundings, Translation, VOLUME_MIB,
-    labels_for_old_proxy, sandbox_name, translate,
+    group_of, labels_for_old_proxy, sandbox_name, translate,
 };

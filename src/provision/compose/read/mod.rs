@@ -1,10 +1,13 @@
 //! Finds the services of a project, as `docker compose config` does.
 
+mod find;
 mod long_forms;
 mod merge;
+mod summary;
 mod variables;
 mod yaml;
 
+pub use find::FILE_NAMES;
 pub use yaml::is_compose;
 
 use crate::node::{Fields, Map, Node, Value};
@@ -12,7 +15,7 @@ use crate::remarks::{Found, Place, Remarks, VariableUse};
 pub(crate) use long_forms::{Paths, WRITTEN_SOURCE};
 use merge::merge;
 use std::cell::Cell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use variables::Variables;
@@ -26,6 +29,10 @@ const MAX_DEPTH: usize = 20;
 pub struct Sources {
     /// Later ones are merged into the first.
     pub files: Vec<PathBuf>,
+    /// In place of the first file's folder.
+    pub folder: Option<PathBuf>,
+    /// By service: the number of instances, in place of the files' number.
+    pub replicas: BTreeMap<String, u32>,
     /// In place of `.env`.
     pub env_files: Vec<PathBuf>,
     pub name: Option<String>,
@@ -79,8 +86,8 @@ impl Project {
     /// It is incomplete if `remarks` has errors.
     pub fn read(sources: &Sources, remarks: &Remarks) -> Self {
         let reader = Reader { remarks, steps: Cell::new(0) };
-        let folder =
-            sources.files.first().map_or(Path::new("."), |file| mesoform_files::folder_of(file));
+        let of_file = sources.files.first().map(|file| mesoform_files::folder_of(file));
+        let folder = sources.folder.as_deref().or(of_file).unwrap_or(Path::new("."));
         let folder = mesoform_files::normalize(&std::path::absolute(folder).unwrap_or_default());
         let mut variables = reader.variables(&folder, &sources.env_files, &sources.environment);
         // Variables may have the name, so the files are read twice.
@@ -130,6 +137,12 @@ impl Project {
                 services.insert(name.to_owned(), service);
             } else {
                 inactive.insert(name.to_owned());
+            }
+        }
+        for (name, count) in &sources.replicas {
+            match services.get_mut(name) {
+                Some(service) => set_replicas(service, *count),
+                None => remarks.error(&top.at, format!("has no service '{name}' to scale")),
             }
         }
         for profile in &sources.profiles {
@@ -382,6 +395,13 @@ impl Reader<'_> {
         service.map_mut().map(|it| it.insert("environment".into(), environment));
         service
     }
+}
+
+fn set_replicas(service: &mut Node, count: u32) {
+    let replicas = Map::from([("replicas".to_owned(), service.with_text(count.to_string()))]);
+    let deploy = Map::from([("deploy".to_owned(), service.with(Value::Map(replicas)))]);
+    let change = service.with(Value::Map(deploy));
+    merge(service, change);
 }
 
 /// The error continues a sentence that begins with the path.

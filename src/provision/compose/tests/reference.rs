@@ -1,7 +1,7 @@
 //! `docker-compose config` prints a file without variables, anchors or short forms. It must give the same apps.
 
 use super::{Folder, Outcome};
-use crate::Surroundings;
+use crate::{Project, Remarks, Sources, Surroundings};
 use std::path::Path;
 use std::process::Command;
 
@@ -68,17 +68,30 @@ services:
     depends_on: {variables: {condition: service_started}}
 "#;
 
-/// Returns the errors.
-fn compare(program: &Path, folder: &Path, profiles: &[&str]) -> Vec<String> {
+fn command_for(program: &Path, folder: &Path) -> Command {
     let mut command = Command::new(program);
+    command.env_clear().env("HOME", "/nowhere").current_dir(folder);
     command
-        .env_clear()
-        .env("HOME", "/nowhere")
-        .current_dir(folder)
-        .args(profiles.iter().map(|it| format!("--profile={it}")));
+}
+
+/// Returns the errors. Compose must also accept the file that `mesoform compose config` prints.
+fn compare(program: &Path, folder: &Path, profiles: &[&str]) -> Vec<String> {
+    let mut command = command_for(program, folder);
+    command.args(profiles.iter().map(|it| format!("--profile={it}")));
     let output = command.args(["config", "--format", "json"]).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     std::fs::write(folder.join("reference.json"), output.stdout).unwrap();
+    let sources = Sources {
+        files: vec![folder.join("compose.yaml")],
+        profiles: profiles.iter().map(ToString::to_string).collect(),
+        ..Sources::default()
+    };
+    let files = [sources.files.clone(), Vec::from_iter(sources.find_override())].concat();
+    let merged = Project::read(&Sources { files, ..sources }, &Remarks::default()).merged_file();
+    std::fs::write(folder.join("merged.json"), merged.to_string()).unwrap();
+    let accepted =
+        command_for(program, folder).args(["-f", "merged.json", "config", "-q"]).output();
+    assert!(accepted.as_ref().unwrap().status.success(), "{folder:?}: {accepted:?}");
     let [ours, theirs] = ["compose.yaml", "reference.json"]
         .map(|file| Outcome::of(&folder.join(file), profiles, &Surroundings::default()));
     let [our_apps, their_apps] = [&ours, &theirs].map(|it| &it.translation.apps);

@@ -2,9 +2,19 @@
 
 use super::draft::Draft;
 use crate::node::{Fields, Node, Value};
+use crate::read::Project;
 use crate::remarks::Remarks;
 use mesoform_api::labels::{EVERY_AGENT, MAY_END, STABLE_INDEX};
 use serde_json::json;
+
+impl Project {
+    /// The words of a service's `entrypoint` after the program. In its app, they are the first of the `args`.
+    pub fn entrypoint_arguments(&self, service: &str) -> Vec<String> {
+        let entrypoint = self.services.get(service).and_then(|node| node.get("entrypoint"));
+        let all = entrypoint.map(|node| words(node, &Remarks::default())).unwrap_or_default();
+        all.into_iter().skip(1).collect()
+    }
+}
 
 pub fn read<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>) {
     let remarks = draft.context.remarks;

@@ -70,6 +70,8 @@ pub struct Surroundings {
     pub opened: BTreeSet<String>,
     /// The services to deploy, with those that they need. Empty: all.
     pub selected: BTreeSet<String>,
+    /// Whether the selected services leave out those that they depend on.
+    pub skips_dependencies: bool,
     /// Whether an external volume that the cluster lacks may start empty.
     pub allows_empty_volumes: bool,
     /// The definitions of all apps of the cluster that claim a host name.
@@ -189,10 +191,25 @@ impl Surroundings {
     }
 }
 
+/// The id of the group of the project with this name.
+pub fn group_of(project: &str) -> String {
+    format!("/{}", id_part(project))
+}
+
 impl Project {
     /// The id of its group.
     pub fn group(&self) -> String {
-        format!("/{}", id_part(&self.name))
+        group_of(&self.name)
+    }
+
+    /// Whether `docker compose down -v` keeps the data in this persistent volume: a path, an external volume, or a
+    /// volume that the files do not declare.
+    pub fn outlives_down(project: Option<&Self>, volume: &str) -> bool {
+        let is_foreign = |project: &Self| {
+            project.own_volumes().iter().all(|name| sandbox_name("volume", name) != volume)
+        };
+        ["folder.", "file.", "host."].iter().any(|kind| volume.starts_with(kind))
+            || volume.starts_with("volume.") && project.is_some_and(is_foreign)
     }
 
     fn app_id(&self, service: &str) -> String {

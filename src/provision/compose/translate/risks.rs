@@ -74,7 +74,7 @@ fn missing_files(Context { project, surroundings, .. }: Context) -> Option<Risk>
         earlier.chain(named).filter(|name| project.file_names.iter().all(|it| it != name)),
     );
     let missing = Vec::from_iter(missing).join(", ");
-    (!missing.is_empty()).then(|| Risk::new(RiskKind::MissingFile, format!("the project would lack the settings in {missing}, which its last deployment or COMPOSE_FILE names"), "Name all its files after `app deploy`"))
+    (!missing.is_empty()).then(|| Risk::new(RiskKind::MissingFile, format!("the project would lack the settings in {missing}, which its last deployment or COMPOSE_FILE names"), "Name all its files, each after `-f`"))
 }
 
 /// The load balancers do not see the labels of a container.

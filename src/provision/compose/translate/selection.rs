@@ -15,7 +15,10 @@ pub fn with_needed(context: Context, drafts: &[Draft]) -> BTreeSet<String> {
         if selected.insert(id.clone())
             && let Some(draft) = drafts.iter().find(|it| it.id == *id)
         {
-            pending.extend(draft.dependencies.iter().chain(&draft.volume_owners));
+            if !context.surroundings.skips_dependencies {
+                pending.extend(&draft.dependencies);
+            }
+            pending.extend(&draft.volume_owners);
             // A sent folder may become data, which its running readers must then mount.
             let new = Vec::from_iter(
                 draft
