@@ -8,8 +8,12 @@ mod backups;
 mod binary;
 mod bundle;
 mod certificates;
+mod compose;
+mod compose_tips;
+mod docker_habits;
 mod doctor;
 mod drain;
+mod forward;
 mod groups;
 mod hosts;
 mod image;
@@ -29,6 +33,7 @@ mod secret;
 mod selection;
 mod serve;
 pub mod service;
+mod short_help;
 mod staging;
 mod streams;
 mod time;
@@ -44,14 +49,21 @@ pub use alerts::AlertsArgs;
 pub use api::{ApiOptions, PipeArgs};
 pub use app::{
     AppAction, AppArgs, AutoscaleArgs, ChangeOptions, ComposeOptions, ConvertArgs, DeployArgs,
-    Example, RollbackArgs, RunOnceArgs, WaitOptions, WipeArgs,
+    DockerOptions, Example, RollbackArgs, RunOnceArgs, WaitOptions, WipeArgs,
 };
 pub use backups::{BackupAction, BackupSource, S3Options, ScheduleArgs, VerifyArgs, VolumesOption};
 pub use binary::BinaryOptions;
 pub use bundle::BundleArgs;
 pub use certificates::{CertificatesAction, CertificatesArgs};
+pub use compose::{
+    BuildArgs, ChangeArgs, ComposeAction, ComposeArgs, ComposeDownArgs, ComposeExecArgs,
+    ComposeLogsArgs, ComposeRunArgs, ComposeUpArgs, ConfigArgs, CopyArgs, ListFormat, LsArgs,
+    ProcessArgs, ProjectOptions, PsArgs, PullArgs, StatsArgs,
+};
+pub use compose_tips::DRY_RUN as DRY_RUN_TIP;
 pub use doctor::DoctorArgs;
 pub use drain::{DrainArgs, DrainedAction, DrainedArgs, UndrainArgs};
+pub use forward::{ForwardArgs, PortMapping};
 pub use hosts::{HostsAction, HostsArgs, MachineOptions, Power};
 pub use image::{ImageAction, ImageArgs};
 pub use init::InitArgs;
@@ -70,7 +82,7 @@ pub use secret::{SecretAction, SecretArgs};
 pub use serve::ServeArgs;
 pub use service::ServiceCommand;
 pub use staging::StagingOptions;
-pub use streams::{ExecArgs, LogsArgs, StreamChoice, Tail, UiArgs};
+pub use streams::{ExecArgs, LogsArgs, ProcessOptions, StreamChoice, Tail, UiArgs};
 pub use time::Period;
 pub use token::{TokenAccess, TokenAction, TokenArgs};
 pub use vagrant::{VagrantAction, VagrantArgs, VagrantUpArgs};
@@ -96,7 +108,8 @@ Examples:
   mesoform up -i hosts.ini --check     show what `up` would change on the hosts of an inventory
   mesoform up -i hosts.ini             create or update the cluster on these hosts
   mesoform status -i hosts.ini         show services, leaders and problems
-  mesoform app deploy web.json         start or update an app
+  mesoform compose up -d               deploy the compose.yaml of this folder
+  mesoform app deploy web.json         start or update an app of Marathon
   mesoform restart zookeeper-equivalent -i hosts.ini
   mesoform down -i hosts.ini           remove the cluster from its hosts
   mesoform vagrant                     start three virtual machines with a cluster
@@ -121,6 +134,7 @@ impl Cli {
             Command::Alerts(args) => args.api.output,
             Command::Doctor(args) => args.output,
             Command::Logs(args) => args.output,
+            Command::Compose(args) => args.output(),
             Command::App(args) => args.action.output(),
             Command::Job(args) => args.action.api().output,
             Command::Ui(args) => args.api.output,
@@ -167,6 +181,8 @@ pub enum Command {
     Doctor(DoctorArgs),
     /// Print the log of a service from all hosts, in the order of time
     Logs(ServiceLogsArgs),
+    /// Run a Compose project in the cluster, with the lines of `docker compose`
+    Compose(Box<ComposeArgs>),
     /// Deploy, show, scale and remove apps
     App(AppArgs),
     /// Deploy, show, run and remove scheduled jobs
@@ -554,8 +570,12 @@ pub fn parse(args: impl Iterator<Item = OsString>) -> Result<Cli, clap::Error> {
     if let Some(service) = service {
         args.insert(1, service);
     }
-    let command = args.get(1).and_then(|word| word.to_str()).map(str::to_owned);
-    let mut cli = groups::with_grouped_help(Cli::command());
+    docker_habits::rewrite(&mut args)?;
+    let mut cli = Cli::command();
+    if short_help::is_wanted(&args) {
+        cli = short_help::shorten(cli);
+    }
+    let mut cli = groups::with_grouped_help(cli);
     let mut matches = cli.try_get_matches_from_mut(&args);
     if matches.as_ref().is_ok_and(selection::has_conflict) {
         matches = selection::without_environment(Cli::command()).try_get_matches_from(&args);
@@ -564,7 +584,7 @@ pub fn parse(args: impl Iterator<Item = OsString>) -> Result<Cli, clap::Error> {
         .and_then(|mut it| {
             Cli::from_arg_matches_mut(&mut it).map_err(|error| error.format(&mut cli))
         })
-        .map_err(|error| tips::add(error, command.as_deref()))
+        .map_err(|error| tips::add(error, &args))
 }
 
 #[cfg(test)]

@@ -16,8 +16,15 @@ const DOCUMENTS: [&str; 6] = [
 ];
 
 /// The folders with pages for users.
-pub const MANUAL: [&str; 6] =
-    ["docs", "docs/start", "docs/apps", "docs/operate", "docs/provision", "docs/reference"];
+pub const MANUAL: [&str; 7] = [
+    "docs",
+    "docs/start",
+    "docs/apps",
+    "docs/operate",
+    "docs/provision",
+    "docs/mesos",
+    "docs/reference",
+];
 const DESIGN: &str = "docs/design";
 
 #[test]

@@ -45,6 +45,11 @@ pub struct ApiOptions {
 }
 
 impl ApiOptions {
+    /// Whether an option or the environment selects the cluster.
+    pub fn names_cluster(&self) -> bool {
+        !self.url.concat().is_empty() || !self.inventory.is_empty() || self.data_dir.is_some()
+    }
+
     /// The options that select all hosts of the inventory.
     pub fn hosts(&self) -> InventoryOptions {
         let login = LoginOptions {

@@ -1,5 +1,6 @@
 use super::{ApiOptions, ExecArgs, LogsArgs, RiskOptions};
 use clap::{Args, Subcommand, ValueEnum};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 const EXAMPLES: &str = "\
@@ -106,6 +107,9 @@ pub enum AppAction {
     Logs(LogsArgs),
     /// Run a command in an instance
     Exec(ExecArgs),
+    /// Forward local ports to an instance, such as the private port of a database
+    #[command(aliases = ["port-forward", "proxy"])]
+    Forward(super::ForwardArgs),
     /// Run a command once in a task of its own, with the app's image, files, variables and secrets
     Run(RunOnceArgs),
     /// Print the events of apps, instances and deployments as they happen; with --since, past ones
@@ -129,6 +133,7 @@ impl AppAction {
             Self::Wipe(args) => &args.api,
             Self::Logs(args) => &args.api,
             Self::Exec(args) => &args.api,
+            Self::Forward(args) => &args.api,
             Self::Run(args) => &args.api,
             Self::List { api, .. }
             | Self::Show { api, .. }
@@ -205,7 +210,7 @@ pub struct ConvertArgs {
     pub compose: ComposeOptions,
 }
 
-#[derive(Debug, Default, PartialEq, Eq, Args)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
 pub struct ComposeOptions {
     /// The name of the group; by default that in the file, or that of its folder
     #[arg(short, long, value_name = "NAME", help_heading = COMPOSE)]
@@ -219,7 +224,7 @@ pub struct ComposeOptions {
     /// Do not merge the compose.override.yaml beside the file
     #[arg(long, help_heading = COMPOSE)]
     pub no_override: bool,
-    /// Give the service a public name at the load balancer, for its first port or for this one in the container
+    /// Give the service a domain at the load balancer, for its first port or for this one in the container
     #[arg(long, value_name = "SERVICE[:PORT]", value_delimiter = ',', value_parser = parse_service, help_heading = COMPOSE)]
     pub publish: Vec<(String, Option<u16>)>,
     /// Open the service's ports as they are written, on its host and for everyone
@@ -228,9 +233,21 @@ pub struct ComposeOptions {
     /// Deploy only this service, and those that it depends on
     #[arg(long, value_name = "NAME", value_delimiter = ',', help_heading = COMPOSE)]
     pub service: Vec<String>,
+    #[arg(skip)]
+    pub docker: DockerOptions,
 }
 
-fn parse_service(text: &str) -> Result<(String, Option<u16>), &'static str> {
+/// What only the options of `mesoform compose` can set.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DockerOptions {
+    pub folder: Option<PathBuf>,
+    pub replicas: BTreeMap<String, u32>,
+    pub skips_dependencies: bool,
+    pub skips_build: bool,
+    pub is_build_quiet: bool,
+}
+
+pub(super) fn parse_service(text: &str) -> Result<(String, Option<u16>), &'static str> {
     let Some((name, port)) = text.split_once(':') else { return Ok((text.to_owned(), None)) };
     Ok((
         name.to_owned(),
@@ -307,6 +324,9 @@ pub struct ChangeOptions {
     pub risks: RiskOptions,
     #[command(flatten)]
     pub wait: WaitOptions,
+    /// Whether a release is all or nothing also without safeguards.
+    #[arg(skip)]
+    pub undoes_failure: bool,
 }
 
 #[derive(Debug, Clone, Copy, Args)]
@@ -352,7 +372,7 @@ pub struct RunOnceArgs {
     /// Id of the app
     pub id: String,
     /// The program and its arguments
-    #[arg(value_name = "COMMAND", last = true, required_unless_present_any = ["stop", "migration"])]
+    #[arg(value_name = "COMMAND", trailing_var_arg = true, required_unless_present_any = ["stop", "migration"])]
     pub command: Vec<String>,
     /// Repeat the app's migration, as after the import of an older backup
     #[arg(long, conflicts_with_all = ["command", "no_entrypoint", "stop"])]

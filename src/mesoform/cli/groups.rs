@@ -3,7 +3,7 @@
 use clap::Command;
 
 const GROUPS: [(&str, &[&str]); 5] = [
-    ("Apps", &["app", "job", "image", "secret", "volume", "ui"]),
+    ("Apps", &["compose", "app", "job", "image", "secret", "volume", "ui"]),
     (
         "Cluster",
         &["init", "up", "vagrant", "status", "alerts", "doctor", "logs", "restart", "down"],
@@ -22,7 +22,8 @@ pub fn with_grouped_help(cli: Command) -> Command {
     for (title, names) in GROUPS {
         template += &format!("\n{header}{title}:{header:#}\n");
         let others = visible().filter(|command| names.is_empty() && !has_group(command));
-        for command in names.iter().filter_map(|name| cli.find_subcommand(name)).chain(others) {
+        let named = names.iter().filter_map(|name| visible().find(|it| it.get_name() == *name));
+        for command in named.chain(others) {
             let about = command.get_about().unwrap_or_default();
             template += &format!("  {literal}{:<11}{literal:#}  {about}\n", command.get_name());
         }

@@ -63,7 +63,7 @@ fn parse_services(text: &str) -> Result<Services, String> {
     match text.to_lowercase().trim_start_matches("mesoform-").trim_end_matches(".service") {
         "all" => Ok(Services::All),
         name => name.parse().map(Services::One).map_err(|error| {
-            format!("{error}; `mesoform app logs ID` prints the output of an app")
+            format!("{error}; `mesoform compose logs SERVICE` and `mesoform app logs ID` print the output of apps")
         }),
     }
 }

@@ -7,8 +7,8 @@ Examples:
   mesoform app exec 3f2a1b9c -- env            a command in one instance
   mesoform app exec db -- psql < schema.sql    input and output can be files and pipes
 
-The exit code is that of the command: 126 if it cannot be run, 127 if it is not found, and 125 if its
-session fails.";
+The exit code is that of the command: 126 if it cannot be run, 127 if it is not found, and 125
+if its session fails.";
 
 #[derive(Debug, Args)]
 pub struct LogsArgs {
@@ -56,6 +56,29 @@ pub struct LogsArgs {
     pub api: ApiOptions,
 }
 
+impl LogsArgs {
+    /// All output of one task, as its command has written it.
+    pub fn of_task(id: String, api: ApiOptions) -> Self {
+        Self {
+            id,
+            container: None,
+            follow: false,
+            tail: Some(Tail::All),
+            period: Period::default(),
+            timestamps: false,
+            stream: None,
+            ended: 1,
+            no_prefix: true,
+            requests: false,
+            errors: false,
+            command: None,
+            separates_streams: true,
+            is_exact: false,
+            api,
+        }
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tail {
     All,
@@ -81,7 +104,7 @@ pub struct ExecArgs {
     /// Id of an app, or id or short name of an instance
     pub id: String,
     /// The program and its arguments [default: bash, or else sh]
-    #[arg(value_name = "COMMAND", last = true)]
+    #[arg(value_name = "COMMAND", trailing_var_arg = true)]
     pub command: Vec<String>,
     /// The container of a pod [default: the first one that runs]
     #[arg(short, long, value_name = "NAME")]
@@ -92,8 +115,18 @@ pub struct ExecArgs {
     /// Give the command pipes instead of a terminal
     #[arg(short = 'T', long)]
     pub no_tty: bool,
+    #[arg(skip)]
+    pub process: ProcessOptions,
     #[command(flatten)]
     pub api: ApiOptions,
+}
+
+/// Where a command differs from the instance in which it runs.
+#[derive(Debug, Default, Clone)]
+pub struct ProcessOptions {
+    pub user: Option<String>,
+    pub variables: Vec<(String, String)>,
+    pub workdir: Option<String>,
 }
 
 #[derive(Debug, Args)]

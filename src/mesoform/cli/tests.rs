@@ -26,7 +26,16 @@ fn restart_accepts_old_service_names() {
 #[test]
 fn common_errors_have_a_tip() {
     for (line, tip) in [
-        ("start", "a similar subcommand exists: 'up'"),
+        ("install", "a similar subcommand exists: 'up'"),
+        ("start web", "`mesoform compose start`"),
+        ("exec web sh", "`mesoform compose exec`"),
+        ("rollback", "`mesoform compose rollback`"),
+        ("up -d", "use `mesoform compose up`"),
+        ("down -v", "use `mesoform compose down`"),
+        ("compose up -f prod.yaml", "comes before the command"),
+        ("compose -p run up -V", "a deployment deletes no data"),
+        ("app exec -i web sh", "leave -i out"),
+        ("app run -it web sh", "gets no input"),
         ("statu", "'status'"),
         ("hosts lst", "'list'"),
         ("up hosts.ini", "tip: use -i hosts.ini for the inventory"),
@@ -62,7 +71,9 @@ fn destructive_commands_are_suggested_only_for_typos() {
         ("hosts restart", "reinstall", "`mesoform hosts power`"),
         ("hosts install", "reinstall", "`mesoform up`"),
         ("hosts select", "delete", "'select'"),
-        ("stop", "'down'", "`mesoform down --keep-data`"),
+        ("stop web", "mesoform down", "`mesoform compose stop SERVICE`"),
+        ("remove shop", "mesoform down", "`mesoform compose down`"),
+        ("shutdown", "'down'", "`mesoform down --keep-data`"),
         ("download", "'down'", "'download'"),
         ("restat", "restore", "'restart'"),
     ] {
@@ -91,6 +102,166 @@ fn output_option_is_found_in_invalid_command_lines() {
         let args = ["mesoform"].into_iter().chain(line.split(' ')).map(OsString::from);
         assert_eq!(requests_json(args), expected, "{line}");
     }
+}
+
+#[test]
+fn exec_takes_the_lines_of_docker() {
+    for line in
+        ["-it web psql -c x", "-ti web psql -c x", "-i -t web -- psql -c x", "web -t psql -c x"]
+    {
+        let args = Vec::from_iter(["mesoform", "app", "exec"].into_iter().chain(line.split(' ')));
+        let Command::App(AppArgs { action: AppAction::Exec(args) }) =
+            parse_args(&args).unwrap().command
+        else {
+            panic!("{line}")
+        };
+        assert_eq!(
+            (&*args.id, &*args.command.join(" "), args.tty),
+            ("web", "psql -c x", true),
+            "{line}"
+        );
+        assert_eq!(args.api.inventory, [""; 0], "{line}");
+    }
+}
+
+#[test]
+fn compose_tells_the_options_of_the_cluster_from_those_of_docker() {
+    let compose = |line: &str| {
+        let args = Vec::from_iter(["mesoform", "compose"].into_iter().chain(line.split(' ')));
+        let Command::Compose(args) = parse_args(&args).unwrap().command else { panic!("{line}") };
+        args
+    };
+    for line in ["-i a.ini ps", "ps -i a.ini", "-i a.ini exec -i db sh", "run --inventory a.ini db"]
+    {
+        assert_eq!(compose(line).api.inventory, ["a.ini"], "{line}");
+    }
+    let args = compose("-u admin -e A=1 exec -it -u postgres -e B=2 db psql -i x --help");
+    let ComposeAction::Exec(exec) = args.action else { panic!("{args:?}") };
+    assert_eq!(
+        (args.api.user.unwrap(), args.api.extra_vars.concat()),
+        ("admin".into(), "A=1".into())
+    );
+    assert_eq!(
+        (exec.process.user.unwrap(), exec.process.env.concat()),
+        ("postgres".into(), "B=2".into())
+    );
+    assert_eq!(exec.process.words.join(" "), "db psql -i x --help");
+}
+
+#[test]
+fn short_help_leaves_out_connections_and_second_spellings() {
+    let help = |line: &str| {
+        parse_args(&Vec::from_iter(["mesoform"].into_iter().chain(line.split(' '))))
+            .unwrap_err()
+            .to_string()
+    };
+    for (command, daily, rare) in [
+        ("compose", "--inventory", "--token-file"),
+        ("compose up", "--detach", "--ca-file"),
+        ("app deploy", "--check", "--extra-vars"),
+        ("app", "rollback", "wipe"),
+        ("up", "--check", "--private-key"),
+        ("play", "--extra-vars", "--ask-pass"),
+    ] {
+        let (short, long) = (help(&format!("{command} -h")), help(&format!("{command} --help")));
+        assert!(short.contains(daily) && !short.contains(rare) && long.contains(rare), "{short}");
+    }
+}
+
+/// The stories that give both programs the same lines.
+const COMPOSE_STORIES: [&str; 2] = [
+    include_str!("../../../tests/stories/compose_is_matched/lines.rs"),
+    include_str!("../../../tests/stories/compose_project_is_operated.rs"),
+];
+
+/// An option works if it is parsed, and a story uses it with its command.
+#[test]
+#[ignore = "needs compose"]
+fn each_command_and_option_of_compose_works_or_names_its_replacement() {
+    let Some(program) = mesoform_skip::installed_by("compose.sh") else { return };
+    let help = |command: &str| {
+        let words = command.split_whitespace().chain(["--help"]);
+        String::from_utf8(std::process::Command::new(&program).args(words).output().unwrap().stdout)
+            .unwrap()
+    };
+    let top = help("");
+    let commands = top.split_once("Commands:").unwrap().1.lines().filter(|it| it.starts_with("  "));
+    let commands = commands.filter_map(|line| line.split_whitespace().next());
+    let (mut mistakes, mut checked) = (Vec::new(), 0);
+    for command in commands.chain([""]) {
+        let operands = match command {
+            "exec" | "run" => "web true",
+            "cp" => "web:/a b",
+            "scale" => "web=1",
+            "" => "ps",
+            _ => "",
+        };
+        let parse = |option: &str| {
+            let line = format!("mesoform compose {command} {option} {operands}");
+            parse_args(&Vec::from_iter(line.split_whitespace())).map_err(|error| error.to_string())
+        };
+        if let Err(error) = parse("") {
+            mistakes.extend(check_tip(compose_tips::for_command(command), &error));
+            continue;
+        }
+        for (names, value) in options_in(&help(command)) {
+            checked += 1;
+            for name in &names {
+                match parse(&format!("{name} {}", value.unwrap_or_default())) {
+                    Ok(_) if is_in_story(command, &names) => {}
+                    Ok(_) => mistakes.push(format!("no story uses `{command} {name}`")),
+                    Err(error) => {
+                        mistakes.extend(check_tip(compose_tips::for_option(command, name), &error))
+                    }
+                }
+            }
+        }
+    }
+    assert!(mistakes.is_empty(), "{}", mistakes.join("\n"));
+    assert!(checked > 150, "only {checked} options were found");
+}
+
+/// The names of each option in Docker's help, and a value for it if it takes one.
+fn options_in(help: &str) -> Vec<(Vec<&str>, Option<&'static str>)> {
+    let lines = help.lines().filter(|line| line.starts_with("  -") || line.starts_with("      --"));
+    let mut options = Vec::new();
+    for head in lines.filter_map(|line| line.trim_start().split("  ").next()) {
+        let (names, kind): (Vec<_>, Vec<_>) =
+            head.split([',', ' ']).filter(|it| !it.is_empty()).partition(|it| it.starts_with('-'));
+        let value = match names[names.len() - 1] {
+            _ if kind.is_empty() => None,
+            "--ansi" | "--progress" => Some("auto"),
+            "--format" => Some("json"),
+            "--pull" | "--policy" => Some("always"),
+            "--scale" => Some("web=1"),
+            "--status" => Some("running"),
+            "--filter" if help.contains("compose ls") => Some("name=a"),
+            "--filter" => Some("status=running"),
+            "--since" | "--until" => Some("1h"),
+            _ => Some("1"),
+        };
+        options.push((names, value));
+    }
+    options
+}
+
+fn is_in_story(command: &str, names: &[&str]) -> bool {
+    let calls = COMPOSE_STORIES.iter().flat_map(|story| story.split("compose ").skip(1));
+    calls.filter_map(|call| call.split(['\n', '|', ';']).next()).any(|call| {
+        let has = |word: &str| call.split([' ', '"', ')']).any(|it| it == word);
+        (command.is_empty() || has(command)) && names.iter().any(|name| has(name))
+    })
+}
+
+/// The error must have the tip, and the commands in the tip must be valid.
+fn check_tip(tip: Option<&str>, error: &str) -> Option<String> {
+    let Some(tip) = tip.filter(|tip| error.contains(tip)) else {
+        return Some(format!("no tip: {error}"));
+    };
+    command_lines_in(tip).into_iter().find_map(|line| {
+        let error = parse_args(&Vec::from_iter(line.split(' '))).err()?;
+        error.use_stderr().then(|| format!("{line}: {error}"))
+    })
 }
 
 /// All calls of `mesoform` in a Markdown text, after a prompt or in backticks.
@@ -158,7 +329,11 @@ fn documented_commands_are_valid() {
     for path in named.into_iter().chain(pages) {
         for line in command_lines_in(&std::fs::read_to_string(&path).unwrap()) {
             let args: Vec<&str> = line.split_whitespace().collect();
-            if let Err(error) = parse_args(&args) {
+            // The name of a command alone, such as `mesoform compose`.
+            let is_name = |error: &clap::Error| {
+                error.kind() == clap::error::ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand
+            };
+            if let Some(error) = parse_args(&args).err().filter(|error| !is_name(error)) {
                 errors.push(format!("{}: {line}: {error}", path.display()));
             }
             checked += 1;

@@ -7,9 +7,11 @@ use crate::cli::InventoryOptions;
 use crate::exit::CommandError;
 use crate::render::printable;
 use anyhow::bail;
+use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
 /// Relative to the current folder. `mesoform vagrant` writes the second one.
 const INVENTORIES: [&str; 2] = ["hosts.ini", "vagrant/hosts.ini"];
@@ -138,6 +140,21 @@ pub fn inventories() -> Vec<&'static str> {
     INVENTORIES.into_iter().filter(is_usable).collect()
 }
 
+/// The inventory in another folder, if the current folder and this machine have no cluster.
+pub fn inventory_in(folder: &Path) -> Option<String> {
+    let is_usable = |file: &PathBuf| {
+        std::fs::metadata(file).is_ok_and(|it| it.is_file() && is_trusted(file, it.uid()))
+    };
+    let mut found = INVENTORIES.iter().map(|name| folder.join(name)).filter(is_usable);
+    let only =
+        found.next().filter(|_| found.next().is_none())?.into_os_string().into_string().ok()?;
+    if !inventories().is_empty() || running_local_cluster().is_some() {
+        return None;
+    }
+    note(&format!("using {only}"));
+    Some(only)
+}
+
 /// An inventory can run commands on this machine. In a folder such as `/tmp`, anyone could have
 /// created it.
 fn is_trusted(file: &Path, owner: u32) -> bool {
@@ -152,9 +169,13 @@ fn as_options(files: &[&str]) -> String {
     files.iter().map(|file| format!("`-i {file}`")).collect::<Vec<_>>().join(" or ")
 }
 
-/// Writes to standard error, since other programs read standard output. Ignores a closed terminal.
+/// Writes to standard error, since other programs read standard output. Ignores a closed terminal. A command may
+/// look for its cluster several times, so each message is printed once.
 pub fn note(message: &str) {
-    let _ = writeln!(std::io::stderr().lock(), "note: {}", printable(message));
+    static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    if PRINTED.lock().unwrap_or_else(PoisonError::into_inner).insert(message.to_owned()) {
+        let _ = writeln!(std::io::stderr().lock(), "note: {}", printable(message));
+    }
 }
 
 pub fn has_url_variable() -> bool {

@@ -11,6 +11,7 @@ mod bundle;
 mod certificate_request;
 mod certificates;
 mod completions;
+mod compose;
 mod confirm;
 mod definitions;
 mod doctor;
@@ -54,6 +55,7 @@ mod spec;
 mod status;
 mod token;
 mod ui;
+mod unread_options;
 mod up;
 mod vagrant;
 mod vault;
@@ -81,6 +83,7 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         Command::Alerts(args) => run_async(alerts::run(args)),
         Command::Doctor(args) => run_async(doctor::run(args)),
         Command::Logs(args) => run_async(logs::run(args)),
+        Command::Compose(args) => run_async(compose::run(*args)),
         Command::App(args) => run_async(app::run(args.action)),
         Command::Job(args) => run_async(job::run(args.action)),
         Command::Ui(args) => run_async(ui::run(args)),

@@ -63,7 +63,7 @@ pub fn print_warning(output: OutputOptions, message: &str) {
 impl Session {
     pub async fn new(options: &ApiOptions) -> anyhow::Result<Self> {
         let (client, output) = (ApiClient::new(options).await?, options.output);
-        Ok(Self {
+        let session = Self {
             client,
             options: options.clone(),
             output,
@@ -71,7 +71,12 @@ impl Session {
             consent: Consent::default(),
             has_sent_release: AtomicBool::new(false),
             printed_warnings: Mutex::default(),
-        })
+        };
+        // The commands of the operator have the variables for their hosts.
+        if !options.is_operator {
+            super::unread_options::check_variables(&session).await?;
+        }
+        Ok(session)
     }
 
     /// For a command that changes apps. `is_confirmed` is its `--yes`.
@@ -190,7 +195,12 @@ impl Session {
 
     /// Asks whether the apps or groups that `lines` describe may be removed.
     pub async fn confirm_removal(&self, lines: Vec<String>) -> anyhow::Result<()> {
-        let heading = format!("This removes from the cluster {}:", self.client.cluster());
+        self.confirm("removes from", lines).await
+    }
+
+    /// Asks whether the command may do `action` to what `lines` describe.
+    pub async fn confirm(&self, action: &str, lines: Vec<String>) -> anyhow::Result<()> {
+        let heading = format!("This {action} the cluster {}:", self.client.cluster());
         let lines = [heading].into_iter().chain(lines.iter().map(|line| format!("  {line}")));
         let (question, answer) = ("Enter yes to continue".to_owned(), "yes".to_owned());
         if !confirm(Confirmation { lines: lines.collect(), question, answer }).await {

@@ -11,7 +11,7 @@ An invalid value is refused. For the labels of draining and of the load balancer
 label gets a warning with the nearest name, and is refused if it begins with `MESOFORM_SCALE_`.
 
 More is in [Deployments](../apps/deployments.md), [Volumes](../apps/volumes.md), [Autoscaling](../apps/autoscaling.md) and
-[Load balancer](../apps/load-balancer.md), which also has the `HAPROXY_` labels.
+[Load balancer](../apps/load-balancer.md). The `HAPROXY_` labels have [their own table](balancer.md#labels).
 
 | label | meaning | values | default | a change replaces the instances |
 |---|---|---|---|---|

@@ -32,6 +32,8 @@ pub struct Cluster {
     pub secrets: Option<PathBuf>,
     /// The folder with the keys of the cluster, if an inventory chose it.
     pub state_folder: Option<PathBuf>,
+    /// The inventories that were read to find it.
+    pub inventories: Vec<String>,
 }
 
 pub struct Scheduler {
@@ -88,6 +90,7 @@ pub async fn find(options: &ApiOptions) -> anyhow::Result<Cluster> {
         state_folder: Some(spec.state_dir),
         remedy: format!("`mesoform status{}` shows the state of the hosts", hosts.for_messages()),
         options: selection,
+        inventories: hosts.inventory,
     })
 }
 
@@ -160,6 +163,7 @@ fn on_this_machine(options: &ApiOptions) -> anyhow::Result<Cluster> {
         access: Access::anonymous(),
         secrets: Some(settings.secrets),
         state_folder: None,
+        inventories: Vec::new(),
         remedy: format!("`mesoform status{selection}` shows its state"),
         options: selection,
     })
@@ -169,6 +173,10 @@ async fn at_urls(options: &ApiOptions, hosts: InventoryOptions) -> anyhow::Resul
     let urls = options.url.iter().filter(|url| !url.is_empty());
     let urls = urls.map(|url| SchedulerUrl::parse(url)).collect::<Result<Vec<_>, _>>()?;
     let uses_tls = urls.iter().all(|url| url.uses_tls);
+    let mut inventories = hosts.inventory.clone();
+    if inventories.is_empty() && !options.extra_vars.is_empty() {
+        inventories.extend(find_cluster::inventories().into_iter().map(str::to_owned));
+    }
     let spec = match spec_in_folder(hosts).await {
         Err(error) if uses_tls => return Err(error),
         found => found.ok().flatten(),
@@ -211,6 +219,7 @@ async fn at_urls(options: &ApiOptions, hosts: InventoryOptions) -> anyhow::Resul
         access,
         secrets,
         state_folder,
+        inventories,
         remedy: "check --url; with -i instead, mesoform also connects through SSH".to_owned(),
     })
 }

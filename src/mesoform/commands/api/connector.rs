@@ -99,6 +99,11 @@ impl Connector {
         }
     }
 
+    /// Whether the route that has last worked goes through SSH.
+    pub fn uses_ssh(&self) -> bool {
+        self.state().preferred.is_some_and(|route| route.uses_ssh)
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }

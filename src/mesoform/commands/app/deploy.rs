@@ -83,8 +83,8 @@ async fn push(
 pub fn find_files(args: &mut DeployArgs) -> Result<(), CommandError> {
     args.files.append(&mut args.file);
     if args.files.is_empty() && args.example.is_none() {
-        let names = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
-        let found = names.into_iter().map(std::path::PathBuf::from).find(|file| file.is_file());
+        let names = mesoform_compose::FILE_NAMES.into_iter();
+        let found = names.map(std::path::PathBuf::from).find(|file| file.is_file());
         args.files.push(found.ok_or_else(|| {
             CommandError::Usage(
                 "this folder has no compose.yaml; name a FILE, or try --example hello".to_owned(),

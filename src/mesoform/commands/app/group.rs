@@ -72,23 +72,44 @@ impl<'a> Group<'a> {
 
     /// One app at a time, dependencies first. Apps that are suspended or have finished stay so.
     pub async fn restart(self, options: &ChangeOptions) -> anyhow::Result<Exit> {
-        let mut left = Vec::new();
-        for app in self.apps.iter().filter(|app| app.wanted > 0) {
-            let needs: Vec<String> =
-                serde_json::from_value(self.current(app).await?["dependencies"].take())
-                    .unwrap_or_default();
-            left.push((&app.id, needs));
-        }
-        ensure!(!left.is_empty(), "no app of {} runs; name one of them to start it again", self.id);
-        while !left.is_empty() {
-            let is_left = |needed: &String| left.iter().any(|(id, _)| lookup::is_at(id, needed));
-            let next = left.iter().position(|(_, needs)| !needs.iter().any(is_left)).unwrap_or(0);
-            scale::restart(self.session, left.remove(next).0, options).await?;
+        let running = self.apps.iter().filter(|app| app.wanted > 0);
+        let members = dependencies_first(self.session, running).await?;
+        ensure!(
+            !members.is_empty(),
+            "no app of {} runs; name one of them to start it again",
+            self.id
+        );
+        for member in members {
+            scale::restart(self.session, &member.id, options).await?;
         }
         Ok(Exit::Success)
     }
+}
 
-    async fn current(&self, app: &AppStatus) -> anyhow::Result<Value> {
-        definition(&self.session.client, &app.id, app.version.as_deref().unwrap_or_default()).await
+pub struct Member {
+    pub id: String,
+    pub definition: Value,
+    /// The ids of apps and groups.
+    pub dependencies: Vec<String>,
+}
+
+/// Reads the current definitions, and puts each app after those that it depends on.
+pub async fn dependencies_first(
+    session: &Session,
+    apps: impl Iterator<Item = &AppStatus>,
+) -> anyhow::Result<Vec<Member>> {
+    let (mut left, mut sorted) = (Vec::new(), Vec::new());
+    for AppStatus { id, version, .. } in apps {
+        let definition =
+            definition(&session.client, id, version.as_deref().unwrap_or_default()).await?;
+        let dependencies =
+            serde_json::from_value(definition["dependencies"].clone()).unwrap_or_default();
+        left.push(Member { id: id.clone(), definition, dependencies });
     }
+    while !left.is_empty() {
+        let is_left = |needed: &String| left.iter().any(|it| lookup::is_at(&it.id, needed));
+        let next = left.iter().position(|it| !it.dependencies.iter().any(is_left)).unwrap_or(0);
+        sorted.push(left.remove(next));
+    }
+    Ok(sorted)
 }

@@ -30,9 +30,14 @@ const RETRY_PERIOD: Duration = Duration::from_secs(30);
 const WRITE_FAILED: &str = "cannot write to standard output";
 
 pub async fn run(session: &Session, args: &LogsArgs) -> anyhow::Result<Exit> {
+    run_in_group(session, args, &args.id).await
+}
+
+/// The name of each instance begins with the id of its app within `group`.
+pub async fn run_in_group(session: &Session, args: &LogsArgs, group: &str) -> anyhow::Result<Exit> {
     let is_closed = |error: &io::Error| error.kind() == io::ErrorKind::BrokenPipe;
     tokio::select! {
-        result = print_logs(session, args) => match result {
+        result = print_logs(session, args, group) => match result {
             Err(error) if error.downcast_ref().is_some_and(is_closed) => Ok(Exit::Success),
             result => result,
         },
@@ -67,12 +72,18 @@ fn path(args: &LogsArgs) -> String {
     call.with_each("tail", tail).with_each("stream", stream).target
 }
 
-async fn print_logs(session: &Session, args: &LogsArgs) -> anyhow::Result<Exit> {
+async fn print_logs(session: &Session, args: &LogsArgs, group: &str) -> anyhow::Result<Exit> {
     let path = path(args);
-    let mut events = session.client.events(&path).await?;
+    let mut events = match session.client.events(&path).await {
+        Ok(events) => events,
+        Err(error) => {
+            return Err(super::lookup::with_advice(&session.client, &args.id, error).await);
+        }
+    };
     let mut printer = Printer {
         session,
         args,
+        group,
         instances: BTreeMap::new(),
         count: 0,
         held: BTreeMap::new(),
@@ -157,6 +168,7 @@ async fn resume_stream(
 struct Printer<'a> {
     session: &'a Session,
     args: &'a LogsArgs,
+    group: &'a str,
     /// The instances that may have further lines, by the id of their task.
     instances: BTreeMap<String, Instance>,
     /// The number of instances so far, which selects the colour of the next.
@@ -209,7 +221,7 @@ impl Printer<'_> {
 
     fn add_instance(&mut self, task: String, name: String, host: String, has_ended: bool) {
         // In the logs of a group, each line also names its app.
-        let group = format!("{}_", self.args.id.trim_matches('/').replace('/', "_"));
+        let group = format!("{}_", self.group.trim_matches('/').replace('/', "_"));
         let member = task.strip_prefix(&group).and_then(|rest| rest.rsplit_once(".instance-"));
         let name =
             member.map_or(name.clone(), |(app, _)| format!("{} {name}", app.replace('_', "/")));

@@ -8,27 +8,28 @@
 
 mod autoscale;
 mod canary;
-mod compose;
+pub mod compose;
 mod deploy;
 mod events;
-mod exec;
+pub mod exec;
+pub mod forward;
 mod goal;
-mod group;
-mod history;
+pub mod group;
+pub mod history;
 mod image_volumes;
 mod list;
-mod locked;
+pub mod locked;
 pub mod logs;
 pub mod lookup;
 mod older_cluster;
 mod plan;
 mod progress;
 mod release;
-mod remove;
+pub mod remove;
 mod requests;
-mod rollback;
-mod run;
-mod scale;
+pub mod rollback;
+pub mod run;
+pub mod scale;
 mod show;
 pub mod status;
 mod undone;
@@ -39,7 +40,8 @@ pub mod wipe;
 
 use super::risks::Consent;
 use super::session::Session;
-use crate::cli::{ApiOptions, AppAction, ChangeOptions};
+use super::unread_options;
+use crate::cli::{ApiOptions, AppAction, ChangeOptions, DeployArgs};
 use crate::exit::Exit;
 use group::Group;
 
@@ -49,14 +51,8 @@ pub async fn run(mut action: AppAction) -> anyhow::Result<Exit> {
     }
     match action {
         AppAction::Deploy(args) => {
-            let (api, is_check) = (args.api.clone(), args.check);
             let is_compose = compose::is_meant(&args.files);
-            let exit =
-                if is_compose { compose::deploy(args).await } else { deploy::run(args).await }?;
-            if !is_check {
-                super::lost_apps::remember_deployment(&api).await;
-            }
-            Ok(exit)
+            deploy_files(args, is_compose).await
         }
         AppAction::Convert(args) => compose::convert(&args),
         AppAction::List { group, api } => list::run(&Session::new(&api).await?, group).await,
@@ -113,18 +109,36 @@ pub async fn run(mut action: AppAction) -> anyhow::Result<Exit> {
         AppAction::Run(args) => {
             let session =
                 Session::new(&args.api).await?.with_consent(Consent::new(&args.risks, false));
+            if !args.command.is_empty() {
+                unread_options::check_user(&session).await?;
+            }
             run::run(&session, &args).await
         }
         AppAction::Exec(mut args) => {
             let session = Session::new(&args.api).await?;
+            unread_options::check_user(&session).await?;
             args.id = lookup::resolve(&session.client, &args.id).await;
             exec::run(&session, &args).await
+        }
+        AppAction::Forward(args) => {
+            let session = Session::new(&args.api).await?;
+            let id = lookup::resolve(&session.client, &args.id).await;
+            forward::run(&session, &id, &args.ports).await
         }
         AppAction::Events { id, period, api } if period.is_set() => {
             events::list_past(&Session::new(&api).await?, id, period).await
         }
         AppAction::Events { id, api, .. } => events::run(&Session::new(&api).await?, id).await,
     }
+}
+
+pub async fn deploy_files(args: DeployArgs, is_compose: bool) -> anyhow::Result<Exit> {
+    let (api, is_check) = (args.api.clone(), args.check);
+    let exit = if is_compose { compose::deploy(args).await } else { deploy::run(args).await }?;
+    if !is_check {
+        super::lost_apps::remember_deployment(&api).await;
+    }
+    Ok(exit)
 }
 
 async fn make_change(

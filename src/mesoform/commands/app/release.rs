@@ -51,7 +51,8 @@ impl Mode {
             canary_app: args.canary_app.clone(),
             is_rollback: false,
             is_suspended: args.suspended,
-            on_failure: args.keep_trying.then_some(OnFailure::KeepTrying),
+            on_failure: (args.keep_trying.then_some(OnFailure::KeepTrying))
+                .or(Self::of_change(&args.change).on_failure),
             change: args.change.clone(),
         }
     }
@@ -64,7 +65,7 @@ impl Mode {
             canary_app: None,
             is_rollback: false,
             is_suspended: false,
-            on_failure: None,
+            on_failure: change.undoes_failure.then_some(OnFailure::Undo),
             change: change.clone(),
         }
     }
@@ -290,6 +291,11 @@ impl<'a> Release<'a> {
         let mut warnings = plan.warnings.clone();
         warnings.retain(|warning| plan.unused_volumes().all(|it| it != warning));
         definitions::warn(session, &self.definitions, &warnings);
+        // Before version 0.6, a scheduler undoes no release.
+        ensure!(
+            plan.on_failure.is_some() || !self.mode.change.undoes_failure,
+            "the cluster's scheduler is too old to undo a release that fails; nothing was changed; run `mesoform up`"
+        );
         if self.is_older_cluster {
             older_cluster::check(plan, &self.request, *canary_percent, &self.mode.change)?;
         }

@@ -3,7 +3,8 @@
 use super::logs;
 use super::lookup::find_app;
 use super::status::short_name;
-use crate::cli::{LogsArgs, RunOnceArgs, Tail};
+use crate::cli::{LogsArgs, RunOnceArgs};
+use crate::commands::find_cluster::note;
 use crate::commands::session::{Session, print_event};
 use crate::exit::Exit;
 use crate::render;
@@ -28,12 +29,8 @@ const PATIENCE: Duration = Duration::from_secs(300);
 const GRACE: Duration = Duration::from_secs(5);
 
 pub async fn run(session: &Session, args: &RunOnceArgs) -> anyhow::Result<Exit> {
-    let stop = async |id: &str| {
-        session.change(StopCommand.at(&[&args.id]).with("id", id)).await?;
-        session.say(&format!("stopping the command {id}"), "stopping", json!({ "id": id }))
-    };
     if let Some(id) = &args.stop {
-        return stop(id).await.map(|()| Exit::Success);
+        return stop(session, &args.id, id).await.map(|()| Exit::Success);
     }
     let app = find_app(&session.client, &args.id).await?.id;
     let request = CommandRequest {
@@ -41,8 +38,29 @@ pub async fn run(session: &Session, args: &RunOnceArgs) -> anyhow::Result<Exit> 
         volumes: args.volumes,
         no_entrypoint: args.no_entrypoint,
         migration: args.migration,
+        ..CommandRequest::default()
     };
-    let started = session.change(StartCommand.at(&[&app]).body(&request)).await?;
+    start(session, &app, &request, true).await
+}
+
+async fn stop(session: &Session, app: &str, id: &str) -> anyhow::Result<()> {
+    session.change(StopCommand.at(&[app]).with("id", id)).await?;
+    session.say(&format!("stopping the command {id}"), "stopping", json!({ "id": id }))
+}
+
+/// If it `waits`, prints the output and returns the exit code. Otherwise prints the number of the command.
+pub async fn start(
+    session: &Session,
+    app: &str,
+    request: &CommandRequest,
+    waits: bool,
+) -> anyhow::Result<Exit> {
+    let started = session.change(StartCommand.at(&[app]).body(request)).await?;
+    if !waits {
+        let logs = session.command(&format!("logs {app} --command {}", started.id));
+        note(&format!("{logs} prints its output"));
+        return session.say(&started.id, "started", &started).map(|()| Exit::Success);
+    }
     if !started.omitted_volumes.is_empty() {
         let paths = started.omitted_volumes.join(", ");
         session.warn(&format!(
@@ -51,8 +69,8 @@ pub async fn run(session: &Session, args: &RunOnceArgs) -> anyhow::Result<Exit> 
     }
     let ended = tokio::select! {
         biased;
-        _ = tokio::signal::ctrl_c() => return stop(&started.id).await.map(|()| Exit::Interrupted),
-        ended = watch(session, &app, &started.id) => ended?,
+        _ = tokio::signal::ctrl_c() => return stop(session, app, &started.id).await.map(|()| Exit::Interrupted),
+        ended = watch(session, app, &started.id) => ended?,
     };
     if session.is_json() {
         print_event("command", CommandRun { output: None, ..ended.clone() });
@@ -210,21 +228,5 @@ async fn follow(session: &Session, task: String, follow: bool) {
 }
 
 fn logs_of(session: &Session, task: String, follow: bool) -> LogsArgs {
-    LogsArgs {
-        command: None,
-        container: None,
-        id: task,
-        follow,
-        tail: Some(Tail::All),
-        period: Default::default(),
-        timestamps: false,
-        stream: None,
-        ended: 1,
-        no_prefix: true,
-        requests: false,
-        errors: false,
-        separates_streams: true,
-        is_exact: false,
-        api: session.options.clone(),
-    }
+    LogsArgs { follow, ..LogsArgs::of_task(task, session.options.clone()) }
 }

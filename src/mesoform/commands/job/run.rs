@@ -1,7 +1,7 @@
 //! `mesoform job run` and `mesoform job logs`.
 
 use super::status::{self, find_run, print_with_times};
-use crate::cli::{ApiOptions, LogsArgs, Tail};
+use crate::cli::{ApiOptions, LogsArgs};
 use crate::commands::api::ErrorResponse;
 use crate::commands::app::logs;
 use crate::commands::session::{Session, print_event};
@@ -148,23 +148,8 @@ impl Printer<'_> {
         attempt: &Attempt,
         follow: bool,
     ) -> anyhow::Result<Exit> {
-        let args = LogsArgs {
-            command: None,
-            container: None,
-            id: attempt.task_id.clone(),
-            follow,
-            tail: Some(Tail::All),
-            period: Default::default(),
-            timestamps: false,
-            stream: None,
-            ended: 1,
-            no_prefix: true,
-            requests: false,
-            errors: false,
-            is_exact: false,
-            separates_streams: true,
-            api: self.api.clone(),
-        };
+        let args =
+            LogsArgs { follow, ..LogsArgs::of_task(attempt.task_id.clone(), self.api.clone()) };
         let result = logs::run(self.session, &args).await;
         let response = result.as_ref().err().and_then(|it| it.downcast_ref::<ErrorResponse>());
         if response.is_none_or(|response| response.status != StatusCode::NOT_FOUND) {

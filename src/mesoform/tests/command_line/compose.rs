@@ -1,6 +1,6 @@
-//! `mesoform app convert`, and what `app deploy` says about Compose files before it needs an engine.
+//! `mesoform compose` and `app` with Compose files and Docker's habits, as far as they need no engine.
 
-use crate::kit::{Folder, REFUSED};
+use crate::kit::{CommandOutput, Folder, REFUSED, USAGE};
 use crate::local_cluster::Cluster;
 
 #[test]
@@ -40,4 +40,49 @@ fn the_scheduler_accepts_what_public_files_become() {
         }
     }
     assert_eq!(accepted, 17);
+}
+
+#[test]
+fn the_project_is_found_as_by_compose() {
+    let folder = Folder::empty();
+    let service = |name: &str| format!("services: {{{name}: {{image: x}}}}");
+    for (file, name) in
+        [("compose.yaml", "web"), ("compose.override.yaml", "debug"), ("prod.yaml", "proxy")]
+    {
+        folder.write(&format!("shop/{file}"), service(name).as_bytes());
+    }
+    folder.write("shop/src/main.c", b"");
+    let services = |place: &str, options: &str| {
+        let mut command = folder.command(&format!("compose {options} config --services"));
+        CommandOutput::of(command.current_dir(folder.path().join(place))).expect_code(0).stdout
+    };
+    assert_eq!(services("shop", ""), "debug\nweb\n");
+    assert_eq!(services("shop/src", ""), "debug\nweb\n");
+    assert_eq!(services(".", "--project-directory shop"), "debug\nweb\n");
+    assert_eq!(services("shop", "-f compose.yaml"), "web\n");
+    folder.write("shop/.env", b"COMPOSE_FILE=compose.yaml:prod.yaml\n");
+    assert_eq!(services("shop", ""), "proxy\nweb\n");
+    assert_eq!(services("shop", "-f prod.yaml"), "proxy\n");
+    folder.call("compose config").expect_code(USAGE).expect_text("there is no compose.yaml");
+}
+
+#[test]
+fn options_of_docker_are_never_ignored() {
+    let cluster = Cluster::start();
+    cluster
+        .folder
+        .write("web.json", br#"{"id": "web", "cmd": "sleep 999", "cpus": 0.01, "mem": 32}"#);
+    cluster.call("app deploy web.json").expect_code(0);
+    let lines = [
+        ("app run -e DRY_RUN=1 web -- echo has-run", "nothing reads DRY_RUN"),
+        ("app exec -e DRY_RUN web -- echo has-run", "nothing reads DRY_RUN"),
+        ("app exec -u postgres web -- echo has-run", "would not run as postgres"),
+    ];
+    for (line, cause) in lines {
+        cluster.call(line).expect_code(0).expect_text("has-run").expect_text(cause);
+    }
+    let guarded = Cluster::start_with("--data-dir data -e mesoform_safeguards=yes");
+    for (line, cause) in lines.into_iter().chain([("app list -e TAG=2", "nothing reads TAG")]) {
+        guarded.call(line).expect_code(USAGE).expect_text(cause).expect_text("nothing was done");
+    }
 }

@@ -9,6 +9,8 @@ fn help_texts_match_snapshots() {
         "",
         "up",
         "status",
+        "compose",
+        "compose up",
         "app",
         "app deploy",
         "app rollback",

@@ -1,6 +1,6 @@
 //! Builds and pushes the images of a project, and learns which volumes and health checks all its images define.
 
-use crate::cli::DeployArgs;
+use crate::cli::{DeployArgs, DockerOptions};
 use crate::commands::image::engine;
 use crate::commands::image::push::Pusher;
 use crate::commands::session::Session;
@@ -84,10 +84,12 @@ impl<'a> Engines<'a> {
         let (session, pusher, mut local) =
             (self.session, Pusher::new(self.session, false).await?, BTreeMap::new());
         for (name, image) in images.iter().filter(|(name, _)| !pushed.contains_key(*name)) {
-            if let Some(build) = &image.build {
+            let DockerOptions { skips_build, is_build_quiet, .. } = args.compose.docker;
+            if let Some(build) = image.build.as_ref().filter(|_| !skips_build) {
                 session.say(&format!("{name}: building"), "build", json!({ "name": name }))?;
                 let mut build = build.clone();
                 build.options.extend(args.pull.then(|| "--pull".to_owned()));
+                build.options.extend(is_build_quiet.then(|| "--quiet".to_owned()));
                 engine::build(
                     name,
                     &build,
@@ -96,9 +98,11 @@ impl<'a> Engines<'a> {
                 )
                 .await?;
             }
-            if image.build.is_some() {
+            if image.build.is_some() && !skips_build {
                 local.extend(pusher.find(name).await?.map(|found| (name.clone(), found)));
-            } else if image.pull == PullPolicy::Never && Tag::parse(name).is_some() {
+            } else if (image.build.is_some() || image.pull == PullPolicy::Never)
+                && Tag::parse(name).is_some()
+            {
                 // Compose would take it from this machine, which may have no engine.
                 local.extend(
                     pusher.find(name).await.ok().flatten().map(|found| (name.clone(), found)),
@@ -179,7 +183,10 @@ impl<'a> Engines<'a> {
                 .get(name)
                 .filter(|_| !is_latest)
                 .map_or_else(Timestamp::now, |it| it.resolved_at);
-            resolved.insert(name.clone(), ResolvedImage { digest, resolved_at });
+            // The services that this release leaves out still get a pulled image later.
+            let is_pulled = resolved.get(name).is_some_and(|it| it.is_pulled)
+                && !args.compose.service.is_empty();
+            resolved.insert(name.clone(), ResolvedImage { digest, resolved_at, is_pulled });
         }
         Ok(facts)
     }
@@ -196,7 +203,7 @@ impl<'a> Engines<'a> {
     }
 
     /// That of all agents, if this machine has another one.
-    fn foreign_platform(&self) -> Option<String> {
+    pub fn foreign_platform(&self) -> Option<String> {
         let all = BTreeSet::from_iter(
             self.agents
                 .iter()
@@ -209,7 +216,7 @@ impl<'a> Engines<'a> {
     }
 
     /// Asks the registry only if the digest is unknown, or if the user or the file wants the latest one.
-    async fn resolve(
+    pub(super) async fn resolve(
         &self,
         name: &str,
         image: &Image,
@@ -233,6 +240,16 @@ impl<'a> Engines<'a> {
             }
         };
         let agent = self.agent_for(image.apps.first().map(String::as_str)).await?;
+        if let Some(pulled) = earlier.filter(|it| it.is_pulled && !is_latest && !name.contains('@'))
+        {
+            let facts =
+                self.ask_agent(agent, &format!("{name}@{}", pulled.digest), "missing").await?;
+            return Ok(ImageFacts {
+                digest: Some(pulled.digest.clone()),
+                is_latest: true,
+                ..facts
+            });
+        }
         Ok(
             match image
                 .running

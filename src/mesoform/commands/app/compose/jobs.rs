@@ -5,16 +5,20 @@ use crate::commands::definitions::{Definition, Files, report, variables};
 use crate::commands::session::print_warning;
 use mesoform_compose::Surroundings;
 use mesoform_oci::Tag;
+use std::path::Path;
+
+/// `None` unless the file defines only jobs.
+pub fn read(path: &Path) -> Option<Files> {
+    // A pipe can be read only once.
+    let file = path.is_file().then(|| Files::read(&[path.to_owned()], None));
+    file.filter(|it| !it.jobs.is_empty() && it.definitions.is_empty())
+}
 
 /// Removes the files that define only jobs from `args`, and returns these jobs.
 pub fn take(args: &mut DeployArgs) -> anyhow::Result<Vec<Definition>> {
     let (mut jobs, mut mistakes, mut warnings) = (Vec::new(), Vec::new(), Vec::new());
     args.files.retain(|path| {
-        // A pipe can be read only once.
-        let file = path.is_file().then(|| Files::read(std::slice::from_ref(path), None));
-        let Some(file) = file.filter(|it| !it.jobs.is_empty() && it.definitions.is_empty()) else {
-            return true;
-        };
+        let Some(file) = read(path) else { return true };
         jobs.extend(file.jobs);
         mistakes.extend(file.mistakes);
         warnings.extend(file.warnings);

@@ -3,8 +3,9 @@
 
 mod afterwards;
 pub mod images;
-mod jobs;
+pub mod jobs;
 pub mod origin;
+pub mod pull;
 mod questions;
 
 use super::release::{Mode, Outdated, Release};
@@ -194,19 +195,7 @@ fn read(
     output: OutputOptions,
     remarks: &Remarks,
 ) -> (Project, Surroundings) {
-    let environment = std::env::vars_os()
-        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
-        .collect();
-    let (env_files, name, profiles) =
-        (options.env_file.clone(), options.project_name.clone(), options.profile.clone());
-    let mut sources = Sources {
-        files: files.to_vec(),
-        env_files,
-        name,
-        profiles,
-        services: options.service.clone(),
-        environment,
-    };
+    let mut sources = sources(files, options);
     if let Some(file) = sources.find_override().filter(|_| !options.no_override) {
         print_warning(
             output,
@@ -214,19 +203,39 @@ fn read(
         );
         sources.files.push(file);
     }
-    (
-        Project::read(&sources, remarks),
-        Surroundings {
-            published: options.publish.iter().cloned().collect(),
-            opened: options.open.iter().cloned().collect(),
-            selected: options.service.iter().cloned().collect(),
-            ..Surroundings::default()
-        },
-    )
+    (Project::read(&sources, remarks), surroundings(options))
+}
+
+/// Without the override.
+pub fn sources(files: &[PathBuf], options: &ComposeOptions) -> Sources {
+    let environment = std::env::vars_os()
+        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
+        .collect();
+    Sources {
+        files: files.to_vec(),
+        folder: options.docker.folder.clone(),
+        replicas: options.docker.replicas.clone(),
+        env_files: options.env_file.clone(),
+        name: options.project_name.clone(),
+        profiles: options.profile.clone(),
+        services: options.service.clone(),
+        environment,
+    }
+}
+
+/// What the options say, without a cluster.
+pub fn surroundings(options: &ComposeOptions) -> Surroundings {
+    Surroundings {
+        published: options.publish.iter().cloned().collect(),
+        opened: options.open.iter().cloned().collect(),
+        selected: options.service.iter().cloned().collect(),
+        skips_dependencies: options.docker.skips_dependencies,
+        ..Surroundings::default()
+    }
 }
 
 /// Prints the warnings, and fails with all errors.
-fn finish_reading(remarks: &Remarks, output: OutputOptions) -> anyhow::Result<()> {
+pub fn finish_reading(remarks: &Remarks, output: OutputOptions) -> anyhow::Result<()> {
     remarks
         .take_warnings()
         .into_iter()

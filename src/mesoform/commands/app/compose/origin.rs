@@ -76,7 +76,7 @@ pub fn replace(known: &mut Origin, mut new: Origin, project: &str) -> Option<Ris
     };
     let risk = is_other.then(|| {
         let loss = format!(
-            "the project {project} is from {}, and these files from {}; they would replace its services and get its data",
+            "the project {project} is from {}, and these files from {}; the command would act on its services and its data",
             describe(known),
             describe(&new)
         );

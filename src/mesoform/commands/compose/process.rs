@@ -1,0 +1,120 @@
+//! `mesoform compose exec` and `run`.
+
+use super::project::{Deployed, Files};
+use crate::cli::{
+    ApiOptions, ComposeExecArgs, ComposeRunArgs, ExecArgs, ProcessArgs, ProcessOptions,
+};
+use crate::commands::app::{exec, run::start};
+use crate::commands::find_cluster::note;
+use crate::commands::risks::Consent;
+use crate::commands::session::Session;
+use crate::exit::{CommandError, Exit};
+use anyhow::{Context as _, bail, ensure};
+use futures::FutureExt as _;
+use mesoform_api::releases::CommandRequest;
+use mesoform_transport::shell_word;
+use std::io::IsTerminal as _;
+use std::time::Duration;
+use tokio::io::AsyncReadExt as _;
+
+/// Without arguments, these programs only wait for input.
+const PROMPTS: [&str; 12] = [
+    "sh",
+    "ash",
+    "bash",
+    "zsh",
+    "python",
+    "python3",
+    "node",
+    "irb",
+    "psql",
+    "mysql",
+    "mariadb",
+    "redis-cli",
+];
+/// How long `run` waits for the first byte in a pipe. Some CI runners never close their empty one.
+const INPUT_DELAY: Duration = Duration::from_millis(300);
+
+pub async fn exec(project: &Deployed, args: ComposeExecArgs) -> anyhow::Result<Exit> {
+    let (session, no_tty) = (&project.session, args.process.no_tty);
+    let (service, command, process) = split(args.process);
+    let id = project.service(&service)?.target(args.index)?;
+    project.check_origin().await?;
+    session.client.begin_change().await?;
+    let api = session.options.clone();
+    exec::run(
+        session,
+        &ExecArgs { id, command, container: None, tty: args.tty, no_tty, process, api },
+    )
+    .await
+}
+
+pub async fn run(files: &Files, api: &ApiOptions, args: ComposeRunArgs) -> anyhow::Result<Exit> {
+    let (service, command, process) = split(args.process);
+    let entrypoint = args.entrypoint.map(|line| {
+        shlex::split(&line)
+            .context(CommandError::Usage("--entrypoint: a quote is not closed".into()))
+    });
+    let entrypoint = entrypoint.transpose()?;
+    let words = Vec::from_iter(entrypoint.iter().flatten().chain(&command).cloned());
+    let session = Session::new(api).await?.with_consent(Consent::new(&args.risks, false));
+    let project = &Deployed::read(files, session).await?;
+    let app = &project.service(&service)?.app.id;
+    let line = String::from_iter(words.iter().map(|word| format!(" {}", shell_word(word))));
+    let no_input = |exec: &str| {
+        let exec = project.command(&format!("{exec} {service}{line}"));
+        format!("a command of `run` gets no input; {exec} passes it to a running instance")
+    };
+    let is_prompt =
+        |program: &String| PROMPTS.iter().any(|it| program.rsplit('/').next() == Some(it));
+    ensure!(!matches!(&words[..], [program] if is_prompt(program)), no_input("exec"));
+    let mut input = Box::pin(has_input()).fuse();
+    let unread = format!("{}. To run it without, add </dev/null", no_input("exec -T"));
+    ensure!(tokio::time::timeout(INPUT_DELAY, &mut input).await != Ok(true), unread);
+    project.check_origin().await?;
+
+    // The first word replaces the entry point, and the image's command does not follow it.
+    let mut arguments = words;
+    let entrypoint =
+        entrypoint.map(|own| if own.is_empty() { String::new() } else { arguments.remove(0) });
+    let own_command = arguments.is_empty() && entrypoint.is_none();
+    if !own_command && entrypoint.is_none() {
+        let options = files.options_for(std::slice::from_ref(&service), true);
+        arguments.splice(..0, files.read(&options, api.output)?.entrypoint_arguments(&service));
+    }
+    let request = CommandRequest {
+        own_command,
+        args: arguments,
+        volumes: true,
+        guards_volumes: true,
+        variables: process.variables.into_iter().collect(),
+        user: process.user,
+        workdir: process.workdir,
+        entrypoint,
+        ..CommandRequest::default()
+    };
+    note(&format!("the command runs in the deployed version of {service}, and gets no input"));
+    let exit = start(&project.session, app, &request, !args.detach).await?;
+    if input.now_or_never() == Some(true) {
+        bail!("the command has run without its input. {unread}");
+    }
+    Ok(exit)
+}
+
+/// Ends when a file or a pipe has its first byte, or its end.
+async fn has_input() -> bool {
+    !std::io::stdin().is_terminal() && tokio::io::stdin().read_u8().await.is_ok()
+}
+
+/// The service, the command, and its options.
+fn split(args: ProcessArgs) -> (String, Vec<String>, ProcessOptions) {
+    let mut words = args.words.into_iter().peekable();
+    let service = words.next().unwrap_or_default();
+    words.next_if(|word| word == "--");
+    let variable = |text: String| match text.split_once('=') {
+        Some((name, value)) => Some((name.to_owned(), value.to_owned())),
+        None => std::env::var(&text).ok().map(|value| (text, value)),
+    };
+    let variables = args.env.into_iter().filter_map(variable).collect();
+    (service, words.collect(), ProcessOptions { user: args.user, variables, workdir: args.workdir })
+}
