@@ -74,7 +74,7 @@ struct Team<'a> {
     outcome: Outcome,
 }
 
-impl Team<'_> {
+impl<'a> Team<'a> {
     fn play(&mut self, history: &History) -> Result<Model, Failure> {
         let first = self.deploy_first(&Files::first(&history.features));
         let mut model = self.conclude(first, 0)?;
@@ -118,20 +118,24 @@ impl Team<'_> {
             Step::Remove => return self.remove(model),
             Step::Rollback => self.roll_back(model)?,
             Step::Scale(service, count) => {
-                self.must_succeed(&[
-                    "app",
-                    "scale",
-                    &format!("{project}/{service}"),
-                    &count.to_string(),
-                ])?;
+                let number = format!("{service}={count}");
+                self.type_either(
+                    &format!("scale {project}/{service} {count}"),
+                    &format!("scale {number}"),
+                )?;
+                // No client needs the worker. It must return with the same number.
+                if self.types_compose() && *service == Service::Worker && *count > 0 {
+                    self.must_succeed(&self.compose("stop worker --yes"))?;
+                    self.must_succeed(&self.compose("start worker"))?;
+                }
                 vec![model.scaled(*service, *count)]
             }
             Step::Restart if model.is_db_unhealthy => {
-                self.must_succeed(&["app", "restart", &format!("{project}/web")])?;
+                self.type_either(&format!("restart {project}/web"), "restart web")?;
                 vec![model.unchanged()]
             }
             Step::Restart => {
-                self.must_succeed(&["app", "restart", project])?;
+                self.type_either(&format!("restart {project}"), "restart")?;
                 vec![model.unchanged()]
             }
             Step::Kill(service) => {
@@ -160,7 +164,12 @@ impl Team<'_> {
     fn remove(&mut self, model: &Model) -> Result<Model, Violation> {
         self.clients.require_answers_of(&[]);
         let site = self.site;
-        let run = site.undisturbed(|| self.run(&["app", "remove", self.project, "--yes"]));
+        let line = if self.types_compose() {
+            self.compose("down --yes")
+        } else {
+            vec!["app", "remove", self.project, "--yes"]
+        };
+        let run = site.undisturbed(|| self.run(&line));
         if !run.success() {
             return Err(command_has_failed(&run));
         }
@@ -173,7 +182,12 @@ impl Team<'_> {
         self.clients.require_answers_of(&versions);
         // A second attempt would go further back, so no fault may interrupt the first.
         let site = self.site;
-        let run = site.undisturbed(|| self.run(&["app", "rollback", self.project]));
+        let line = if self.types_compose() {
+            self.compose("rollback")
+        } else {
+            vec!["app", "rollback", self.project]
+        };
+        let run = site.undisturbed(|| self.run(&line));
         if run.success() {
             Ok(model.rolled_back())
         } else if model.must_accept_rollback() {
@@ -316,7 +330,31 @@ impl Team<'_> {
     fn deploy_command(&self, files: &Files, person: &str) -> Vec<String> {
         self.clients.announce(files);
         let folder = self.site.rig.dir().join("projects").join(person).join(self.project);
-        [vec!["app".into(), "deploy".into()], files.write(self.project, &folder)].concat()
+        let paths = files.write(self.project, &folder);
+        if !self.types_compose() {
+            return [vec!["app".into(), "deploy".into()], paths].concat();
+        }
+        let files = paths.into_iter().map(|path| format!("--file={path}"));
+        ["compose".into()].into_iter().chain(files).chain(["up".into(), "-d".into()]).collect()
+    }
+
+    /// With each release, the team changes between the lines of `app` and of `compose`.
+    fn types_compose(&self) -> bool {
+        self.last_build.is_multiple_of(2)
+    }
+
+    fn compose<'line>(&self, line: &'line str) -> Vec<&'line str>
+    where
+        'a: 'line,
+    {
+        ["compose", "-p", self.project].into_iter().chain(line.split(' ')).collect()
+    }
+
+    fn type_either(&mut self, of_app: &str, of_compose: &str) -> Result<(), Violation> {
+        if self.types_compose() {
+            return self.must_succeed(&self.compose(of_compose));
+        }
+        self.must_succeed(&Vec::from_iter(["app"].into_iter().chain(of_app.split(' '))))
     }
 
     /// Returns false if the command ends before a container of its release runs.

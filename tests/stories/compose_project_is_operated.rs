@@ -282,3 +282,77 @@ fn owners_and_output_arrive_unchanged_long() {
     let run = cluster.run(&["app", "run", "shop/web", "--", "sh", "-c", print]).expect_success();
     assert!(run.stdout == "x".repeat(40_000) + "\r\n\x01\x02 no line break", "{}", run.stdout);
 }
+
+/// The cluster has no safeguards.
+#[test]
+fn compose_pulls_builds_and_undoes_long() {
+    let Some(rig) = &Rig::with_binary("compose_pulls_and_builds") else { return };
+    let (_mirror, [h1]) = (rig.start_registry(), &rig.docker_hosts(["h1"]));
+    let registry = rig.start_registry_on(h1);
+    let push = |version| {
+        h1.run(&format!(r"printf 'FROM debian:12\nENV VERSION={version}' | docker build -qt {registry}/tool - && docker push {registry}/tool")).expect_success()
+    };
+    rig.cluster_named(
+        "hosts.ini",
+        "[masters]\nh1\n[agents]\nh1\n[all:vars]\nmesoform_overlay=yes\n",
+    )
+    .up()
+    .expect_success();
+    h1.lend_engine(rig.dir(), "docker");
+    let write = |command: &str| {
+        let file = format!(
+            "name: shop\nservices:\n  tool: {{image: '{registry}/tool', init: true, command: sleep 9999}}\n  \
+             web: {{build: web, init: true, restart: always, command: '{command}', depends_on: [tool]}}\n  \
+             lost: {{image: '{registry}/absent', profiles: [x]}}"
+        );
+        fs::write(rig.dir().join("compose.yaml"), file).unwrap();
+    };
+    let try_line = |line: &str| rig.mesoform(&Vec::from_iter(line.split(' ')));
+    let run = |line: &str| try_line(line).expect_success();
+    let expect = |service: &str, version: &str| {
+        run(&format!("compose exec {service} sh -c set"))
+            .expect_output(&format!("VERSION='{version}'"));
+    };
+    let edit = |version| {
+        fs::write(
+            rig.dir().join("web/Dockerfile"),
+            format!("FROM debian:12\nENV VERSION={version}"),
+        )
+        .unwrap();
+    };
+    fs::create_dir(rig.dir().join("web")).unwrap();
+    push(1);
+    edit(1);
+    write("sleep 9999");
+    run("compose up -d --build --quiet-build").expect_no_output("Step 1");
+
+    push(2);
+    run("compose up -d");
+    expect("tool", "1");
+    run("compose pull --include-deps --ignore-buildable web")
+        .expect_output("the next `up` deploys it");
+    expect("tool", "1");
+    run("compose up -d");
+    expect("tool", "2");
+    run("compose rollback");
+    run("compose up -d");
+    expect("tool", "1");
+    try_line("compose --profile x pull").expect_refused().expect_output("absent");
+    assert_eq!(run("compose --profile x pull -q --ignore-pull-failures").stdout, "");
+    push(3);
+    run("compose up -d --pull always tool");
+    expect("tool", "3");
+
+    edit(2);
+    run("compose up -d --no-build");
+    expect("web", "1");
+    run("compose build --no-cache --with-dependencies web").expect_no_output("Using cache");
+    run("compose build -q --pull").expect_no_output("Step 1");
+    run("compose up -d --no-build --remove-orphans");
+    expect("web", "2");
+
+    edit(3);
+    write("false");
+    try_line("compose up -d").expect_problem().expect_output("as before the release");
+    expect("web", "2");
+}

@@ -1,6 +1,8 @@
 //! Random projects go through random steps under Docker Compose and under mesoform. After each step, their containers have the
 //! same files, variables and names, or mesoform has refused it. `differences.md` lists what may differ.
+//! Both get the same lines; `lines.rs` also compares what the everyday lines print.
 
+mod lines;
 mod project;
 
 use mesoform_tests::{Cluster, Host, Rig, Run, eventually, pause_after};
@@ -28,6 +30,8 @@ enum Step {
     RenameFolder,
     Scale,
     OtherCheckout,
+    StopAndStart,
+    Restart,
 }
 
 #[derive(Clone, Copy)]
@@ -55,6 +59,17 @@ fn compose_is_matched_with_more_seeds_long() {
     compare("compose_is_matched_long", 2..10);
 }
 
+#[test]
+fn compose_is_matched_in_everyday_lines_long() {
+    let Some(rig) = &Rig::with_binary("compose_lines") else { return };
+    let Some(compose) = mesoform_skip::installed_by("compose.sh") else { return };
+    let (_registry, [laptop, _]) = (rig.start_registry(), &rig.docker_hosts(["laptop", "h1"]));
+    fs::copy(compose, laptop.root().join("usr/local/bin/docker-compose")).unwrap();
+    let cluster = &rig.cluster(INVENTORY);
+    cluster.up().expect_success();
+    lines::compare(rig, laptop, cluster);
+}
+
 fn compare(story: &str, seeds: Range<u64>) {
     use Step::*;
     let Some(rig) = &Rig::with_binary(story) else { return };
@@ -63,12 +78,25 @@ fn compare(story: &str, seeds: Range<u64>) {
     fs::copy(compose, laptop.root().join("usr/local/bin/docker-compose")).unwrap();
     let (cluster, mut differences) = (&rig.cluster(INVENTORY), BTreeSet::new());
     cluster.up().expect_success();
+    if seeds.start == 0 {
+        lines::habits_do_no_harm(rig, cluster);
+    }
     for seed in
         std::env::var("MESOFORM_SEED").map_or(seeds, |it| it.parse().map(|it| it..it + 1).unwrap())
     {
         // Two seeds together have each kind of step.
-        let mut steps =
-            [Crash, Reboot, ChangeFile, Update, RenameService, RenameFolder, Scale, OtherCheckout];
+        let mut steps = [
+            Crash,
+            Reboot,
+            ChangeFile,
+            Update,
+            RenameService,
+            RenameFolder,
+            Scale,
+            OtherCheckout,
+            StopAndStart,
+            Restart,
+        ];
         steps.shuffle(&mut StdRng::seed_from_u64(seed / 2));
         let random = &mut StdRng::seed_from_u64(seed);
         let mut both = Comparison {
@@ -91,7 +119,7 @@ fn compare(story: &str, seeds: Range<u64>) {
             both.compare();
         }
         both.compose("down").expect_success();
-        cluster.run(&["app", "remove", &both.project.name, "--yes", "--force"]).expect_success();
+        both.mesoform(&both.project.name, "down --yes --force").expect_success();
     }
     assert!(differences.is_empty(), "{differences:#?}");
 }
@@ -103,6 +131,16 @@ impl Comparison<'_> {
         match step {
             Step::Crash | Step::Reboot => return self.interrupt(step, index),
             Step::OtherCheckout => return self.deploy_other_checkout(),
+            Step::StopAndStart | Step::Restart => {
+                let lines =
+                    if step == Step::Restart { &["restart"][..] } else { &["stop", "start"] };
+                for line in lines.iter().map(|command| format!("{command} {}", service.name)) {
+                    self.compose(&line).expect_success();
+                    let yes = if line.starts_with("stop") { " --yes" } else { "" };
+                    self.mesoform(&self.project.name, &(line + yes)).expect_success();
+                }
+                return;
+            }
             Step::ChangeFile => next.text += 1,
             Step::Update => service.release += 1,
             Step::RenameService => service.name += "2",
@@ -152,14 +190,12 @@ impl Comparison<'_> {
 
     fn deploy_from(&self, folder: &str) -> Run {
         self.laptop.lend_engine(self.rig.dir(), "docker");
-        self.cluster.run(&[
-            "app",
-            "deploy",
-            &format!("{folder}/compose.yaml"),
-            "--remove-orphans",
-            "--timeout",
-            "100",
-        ])
+        self.mesoform(folder, "up -d --remove-orphans --wait-timeout 100")
+    }
+
+    fn mesoform(&self, folder: &str, line: &str) -> Run {
+        let start = ["compose", "--project-directory", folder];
+        self.cluster.run(&Vec::from_iter(start.into_iter().chain(line.split(' '))))
     }
 
     /// It has none of the choices, which the cluster remembers. Then it lacks `.env`.
