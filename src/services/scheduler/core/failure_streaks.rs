@@ -32,6 +32,16 @@ impl Core {
         self.failure_streaks.get(&app.id).filter(|it| it.config_version == app.config_version())
     }
 
+    /// Health checks may notice a lost host before the master does. The app is not at fault then.
+    pub(super) fn excuse_kill_on_agent_of(&mut self, instance: &Instance) {
+        let is_its_kill = |streak: &FailureStreak| {
+            streak.last.state == TaskState::Killed && streak.last.slave_id == instance.agent_id
+        };
+        if self.failure_streaks.get(&instance.app).is_some_and(is_its_kill) {
+            self.failure_streaks.remove(&instance.app);
+        }
+    }
+
     /// Adds the failure of `instance` to the streak of its app.
     pub(super) fn count_failure(&mut self, instance: &Instance, last: Arc<TaskFailure>, now: Now) {
         self.note_failure(&instance.id, &last, now);

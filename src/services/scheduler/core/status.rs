@@ -44,6 +44,9 @@ impl Core {
         if connection_changed {
             self.dirty.insert(instance.app.clone());
         }
+        if update.state == TaskState::Unreachable || self.is_silent(&instance) {
+            self.excuse_kill_on_agent_of(&instance);
+        }
         if connection_changed || instance.live_task_state(container) != Some(update.state) {
             self.add_status_event(&instance, update, now);
         }

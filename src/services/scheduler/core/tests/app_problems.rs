@@ -49,6 +49,16 @@ fn an_app_that_never_gets_healthy_is_a_problem_from_the_end_of_its_grace_period(
 }
 
 #[test]
+fn an_app_is_not_blamed_for_checks_that_failed_on_a_lost_host() {
+    let mut simulation = Simulation::with_agents(1);
+    simulation.create(checked_app()).send_offers().run_all_tasks().wait(120.0);
+    simulation.slow_kills = true;
+    simulation.fail_health_checks("/web").wait(35.0);
+    assert!(problems(&simulation).contains("is not healthy yet"), "{}", problems(&simulation));
+    assert_eq!(problems(simulation.agent_lost(0)), "");
+}
+
+#[test]
 fn a_new_leader_finds_an_unhealthy_app_but_does_not_suspect_a_healthy_one() {
     for is_unhealthy in [false, true] {
         let mut simulation = Simulation::with_agents(1);
