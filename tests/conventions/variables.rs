@@ -7,13 +7,14 @@ use std::collections::BTreeSet;
 
 /// Words that only look like variables: the bare prefix, metrics, log targets, names in an agent's state,
 /// and an `ansible.cfg` setting.
-const EXCEPTIONS: [&str; 10] = [
+const EXCEPTIONS: [&str; 11] = [
     "mesoform_",
     "mesoform_dialect",
     "mesoform_job_errors_total",
     "mesoform_job_last_success_timestamp_seconds",
     "mesoform_job_problem",
     "mesoform_job_successes_total",
+    "mesoform_joined",
     "mesoform_master",
     "mesoform_obstacles",
     "mesoform_quorum_level",
