@@ -161,15 +161,15 @@ pub fn images_run_in_a_local_cluster(host: &Host, engine: &str, options: &str) {
     eventually("the app runs", TIMEOUT, || tasks().contains("TASK_RUNNING"));
     assert_eq!(host.run(&format!("{engine} ps -q")).text().lines().count(), 1);
 
-    let container = json!({ "type": "DOCKER", "docker": { "image": "example/webapp:v1" } });
-    let networks = json!([{ "mode": "container/bridge" }]);
-    let app = json!({ "id": "/unpublished", "container": container, "networks": networks });
+    let (cmd, networks) = ("echo private | serve 80", json!([{ "mode": "container/bridge" }]));
+    let app =
+        json!({ "id": "/unpublished", "cmd": cmd, "container": container, "networks": networks });
     host.run(&format!("curl -sf {apps} -H 'Content-Type: application/json' -d '{app}'"))
         .expect_success();
     let forward = "/srv/mesoform app forward unpublished 7080:80 --url http://127.0.0.1:8080";
     host.run(&format!("systemd-run --unit=forward --collect {forward}")).expect_success();
     eventually("the port is forwarded", TIMEOUT, || {
-        host.run("curl -s http://127.0.0.1:7080").has_output("FROM_IMAGE=yes")
+        host.run("curl -s http://127.0.0.1:7080").has_output("private")
     });
     host.run("systemctl stop forward local").expect_success();
     assert_eq!(host.run(&format!("{engine} ps -aq")).expect_success().text(), "");
