@@ -177,7 +177,9 @@ fn interrupted_plays_stop_or_continue() {
     let hosts @ [h1, _] = &rig.hosts(["h1", "h2"]);
     rig.write_inventory("[web]\nh1\n");
     plays_stop_when_told_to(rig, h1);
+    long_loops_stop_after_their_current_item(rig, h1);
     plays_continue_after_a_lost_connection(rig, h1);
+    loops_run_each_item_once_with_few_requests(rig, h1);
     rig.write_inventory("[web]\nh1\nh2 ansible_user=admin\n");
     plays_continue_after_reboots(rig, hosts);
 }
@@ -197,6 +199,73 @@ fn plays_continue_after_a_lost_connection(rig: &Rig, h1: &Host) {
     h1.run("kill $(ps -o ppid= -p $(pgrep -f 'apply --pla[y]'))").expect_success();
     h1.run("touch /tmp/go").expect_success();
     play.wait(TIMEOUT).expect_success().expect_output("ok=2    changed=2");
+}
+
+/// The host has received the later items when the signal arrives.
+fn long_loops_stop_after_their_current_item(rig: &Rig, h1: &Host) {
+    let playbook = "\
+- hosts: web
+  gather_facts: false
+  tasks:
+    - shell: |
+        echo {{ item }} >>/tmp/stopped
+        {% if item == 5 %}
+        sshd=$(ps -o ppid= -p $PPID)
+        while [ $(ps -o ppid= -p $PPID) = $sshd ]; do sleep 0.02; done
+        {% endif %}
+      loop: '{{ range(1000) | list }}'
+";
+    fs::write(rig.dir().join("loop.yml"), playbook).unwrap();
+    let binary = std::env::var("MESOFORM_BIN").unwrap();
+    let line = ["--default-signal", &binary, "play", "loop.yml", "-i", "cluster.ini"];
+    let mut play = rig.start("env", &line);
+    play.expect_ready("the sixth item runs", || h1.run("grep -x 5 /tmp/stopped").success());
+    eventually("the items that have ended are printed", TIMEOUT, || {
+        play.stdout().contains("(item=4)")
+    });
+    rig.run("sh", &["-c", &format!("kill -INT {}", play.pid())]).expect_success();
+    play.wait(TIMEOUT).expect_code(130).expect_output("may still run:\n  h1: shell");
+    eventually("the host is unlocked", TIMEOUT, || {
+        !h1.run("pgrep -f 'apply --sessio[n]'").success()
+    });
+    // A play waits for the modules of the interrupted one.
+    let next = "[{hosts: web, gather_facts: false, tasks: [ping: {}]}]";
+    fs::write(rig.dir().join("next.yml"), next).unwrap();
+    rig.mesoform(&["play", "next.yml", "-i", "cluster.ini"]).expect_success();
+    assert_eq!(h1.run("xargs </tmp/stopped").text(), "0 1 2 3 4 5");
+}
+
+/// From the item 20 on, the results do not leave the host, and a new connection fetches them.
+fn loops_run_each_item_once_with_few_requests(rig: &Rig, h1: &Host) {
+    let playbook = "\
+- hosts: web
+  gather_facts: false
+  tasks:
+    - {ping: {}, loop: '{{ range(200) | list }}'}
+    - name: the journal has the number of the request
+      shell: |
+        head -qn1 $(find /proc/$PPID/fd -lname '*(deleted)') | cut -d' ' -f2 >/tmp/request{{ item }}
+        sleep {{ 1.1 if item == 0 else 0 }}
+      loop: [0, 1]
+    - shell: |
+        echo {{ item }} | tee -a /tmp/items
+        {% if item == 20 %}
+        sshd=$(ps -o ppid= -p $PPID)
+        kill -STOP $sshd
+        (sleep 0.3; kill -KILL $sshd) >/dev/null 2>&1 &
+        {% endif %}
+      loop: '{{ range(50) | list }}'
+      register: echoed
+    - assert: {that: echoed.results | map(attribute='stdout') | map('int') | list == range(50) | list}
+";
+    fs::write(rig.dir().join("loop.yml"), playbook).unwrap();
+    rig.mesoform(&["play", "loop.yml", "-i", "cluster.ini"]).expect_success();
+    h1.run("seq 0 49 | cmp - /tmp/items").expect_success();
+    let [first, second]: [u32; 2] =
+        [0, 1].map(|item| h1.run(&format!("cat /tmp/request{item}")).text().parse().unwrap());
+    // A busy machine needs more than the minimum of two.
+    assert!(first < 50, "{first} requests for 200 items");
+    assert_eq!(second, first + 1, "an item after a slow one waits for a new request");
 }
 
 fn plays_stop_when_told_to(rig: &Rig, h1: &Host) {

@@ -86,7 +86,7 @@ impl HostProcess {
         self.position.clone()
     }
 
-    fn send(&mut self, request: &HostRequest) -> Result<(), String> {
+    pub fn send(&mut self, request: &HostRequest) -> Result<(), String> {
         self.position.request += 1;
         self.messages.send(request).map_err(|error| with_error_output(&error, &self.end))
     }
@@ -98,6 +98,11 @@ impl HostProcess {
         files: &dyn OperatorFiles,
     ) -> Result<HostReply, String> {
         self.send(request)?;
+        self.receive(files)
+    }
+
+    /// Waits for the next reply to the last request.
+    pub fn receive(&mut self, files: &dyn OperatorFiles) -> Result<HostReply, String> {
         self.messages.receive_reply(files).map_err(|error| with_error_output(&error, &self.end))
     }
 

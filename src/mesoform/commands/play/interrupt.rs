@@ -4,17 +4,19 @@ use crate::exit::{CommandError, print_error};
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, raise, sigaction};
 use std::collections::BTreeMap;
 use std::ffi::c_int;
+use std::io::{PipeWriter, Read as _};
 use std::sync::atomic::{AtomicI32, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 const SIGNALS: [Signal; 3] = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP];
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the last message may take. It blocks if nothing reads the output.
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The number of the signal that has arrived, or 0.
 static RECEIVED: AtomicI32 = AtomicI32::new(0);
+/// Wakes the thread that ends the process. It must not wait: hosts begin the items of a loop until the connection ends.
+static WAKER: OnceLock<PipeWriter> = OnceLock::new();
 /// A line for each [`RunningModule`].
 static RUNNING: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
@@ -68,13 +70,21 @@ pub fn stop_if_signalled() {
 /// Handles the signals from now on, except those that are ignored, as under `nohup`.
 pub fn watch(as_json: bool) -> std::io::Result<()> {
     extern "C" fn record(signal: c_int) {
-        RECEIVED.store(signal, Ordering::SeqCst);
+        if RECEIVED.swap(signal, Ordering::SeqCst) == 0
+            && let Some(waker) = WAKER.get()
+        {
+            let _ = nix::unistd::write(waker, &[0]);
+        }
+    }
+    let (mut wakeups, waker) = std::io::pipe()?;
+    if WAKER.set(waker).is_err() {
+        return Ok(());
     }
     std::thread::Builder::new().spawn(move || {
-        loop {
-            match Signal::try_from(RECEIVED.load(Ordering::SeqCst)) {
-                Ok(signal) => exit(signal, as_json),
-                Err(_) => std::thread::sleep(POLL_INTERVAL),
+        while wakeups.read_exact(&mut [0]).is_ok() {
+            // A child has the handler, too, until it executes its program.
+            if let Ok(signal) = Signal::try_from(RECEIVED.load(Ordering::SeqCst)) {
+                exit(signal, as_json);
             }
         }
     })?;
@@ -89,7 +99,7 @@ pub fn watch(as_json: bool) -> std::io::Result<()> {
 /// Returns the previous handler.
 fn set_handler(signal: Signal, handler: SigHandler) -> nix::Result<SigHandler> {
     let action = SigAction::new(handler, SaFlags::SA_RESTART, SigSet::empty());
-    // SAFETY: the only handler of this module stores an atomic integer.
+    // SAFETY: the only handler of this module uses atomics and `write`, which are async-signal-safe.
     unsafe { sigaction(signal, &action) }.map(|previous| previous.handler())
 }
 

@@ -4,10 +4,11 @@ use super::connector::Connector;
 use super::host::{HostReply, HostRequest};
 use super::host_process::HostProcess;
 use super::interrupt::{RunningModule, pending_handlers};
+use super::journal::JournalPosition;
 use super::transfers::Transfers;
 use mesoform_backoff::Backoff;
-use mesoform_modules::{Become, Call, OfferedFiles, PredictedFiles, Worker};
-use mesoform_playbook::run::{Hosts, Target, Unreachable};
+use mesoform_modules::{Become, Call, OfferedFiles, OperatorFiles, PredictedFiles, Worker};
+use mesoform_playbook::run::{Hosts, ItemCall, ItemResults, Target, Unreachable};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -22,6 +23,10 @@ const OUTAGE_TIMEOUT: Duration = Duration::from_secs(60);
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(600);
 /// The same time before a new connection. It is short, since the host may be rebooting.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// See [`Hosts::lookahead_time`].
+const LOOKAHEAD_TIME: Duration = Duration::from_millis(100);
+
+const UNEXPECTED: &str = "the host sent an unexpected message";
 
 /// The process for a target, once a task has connected. It serves one request at a time.
 type Slot = Arc<tokio::sync::Mutex<Option<HostProcess>>>;
@@ -107,6 +112,50 @@ impl HostSessions {
         }
     }
 
+    /// Takes the process out of its slot, or starts one.
+    fn take_process(
+        &self,
+        slot: &mut Option<HostProcess>,
+        target: &Target,
+        outage_timeout: Duration,
+    ) -> Result<HostProcess, Unreachable> {
+        let mut timeout = Duration::ZERO;
+        if let Some(ended) = slot.take_if(HostProcess::has_ended) {
+            ended.abandon();
+            timeout = outage_timeout;
+        }
+        slot.take().map_or_else(|| self.reconnect(target, timeout), Ok).map_err(Unreachable)
+    }
+
+    /// Passes on a reply. If the connection was lost instead, a new one fetches the reply. Returns the result of the module,
+    /// or `None` if it has not begun.
+    fn recover(
+        &self,
+        mut process: HostProcess,
+        mut reply: Result<HostReply, String>,
+        request: &mut PendingRequest,
+        files: &dyn OperatorFiles,
+    ) -> Result<(HostProcess, Option<Map<String, Value>>), String> {
+        while let Err(cause) = reply {
+            process.abandon();
+            // A new process would not know the files that check mode has predicted.
+            if self.check || request.reconnects == MAX_RECONNECTS {
+                return Err(cause);
+            }
+            request.reconnects += 1;
+            process = self.reconnect(&request.target, request.outage_timeout).map_err(|_| cause)?;
+            reply = process.ask(&HostRequest::Follow(request.position.clone()), files);
+        }
+        let cause = match reply {
+            Ok(HostReply::Result(result)) => return Ok((process, Some(result))),
+            Ok(HostReply::NotStarted) => return Ok((process, None)),
+            Ok(HostReply::Failed(cause)) => cause,
+            _ => UNEXPECTED.to_owned(),
+        };
+        process.abandon();
+        Err(cause)
+    }
+
     /// Runs a module on a host, at most once. If the connection is lost, a new one fetches the result, or repeats a
     /// request that did not arrive.
     fn run_remotely(
@@ -118,46 +167,27 @@ impl HostSessions {
     ) -> Result<Map<String, Value>, Unreachable> {
         let files = Transfers { host: target.host.clone(), files: OfferedFiles::of_call(&call) };
         let (module, request) = (call.module.clone(), request(Box::new(call)));
-        let lost = |cause: &str| {
-            Unreachable(format!(
-                "the connection was lost: {cause}; the module '{module}' may have run, or may still run"
-            ))
-        };
+        let lost = |cause: &str| Unreachable(lost_connection(&module, cause));
         let mut slot = self.slot(target);
-        let mut timeout = Duration::ZERO;
-        if let Some(ended) = slot.take_if(HostProcess::has_ended) {
-            ended.abandon();
-            timeout = outage_timeout;
-        }
-        let mut process =
-            slot.take().map_or_else(|| self.reconnect(target, timeout), Ok).map_err(Unreachable)?;
+        let mut process = self.take_process(&mut slot, target, outage_timeout)?;
         let mut reconnects = 0;
         loop {
             let _running = RunningModule::begin(&target.host, &module);
-            let mut reply = process.ask(&request, &files);
-            let follow = HostRequest::Follow(process.position());
-            let reconnects_before = reconnects;
-            while let Err(cause) = reply {
-                process.abandon();
-                // A new process would not know the files that check mode has predicted.
-                if self.check || reconnects == MAX_RECONNECTS {
-                    return Err(lost(&cause));
-                }
-                reconnects += 1;
-                process = self.reconnect(target, outage_timeout).map_err(|_| lost(&cause))?;
-                reply = process.ask(&follow, &files);
+            let reply = process.ask(&request, &files);
+            let (target, position) = (target.clone(), process.position());
+            let mut pending = PendingRequest { target, position, outage_timeout, reconnects };
+            let result;
+            (process, result) =
+                self.recover(process, reply, &mut pending, &files).map_err(|cause| lost(&cause))?;
+            if let Some(result) = result {
+                *slot = Some(process);
+                return Ok(result);
             }
-            let cause = match reply {
-                Ok(HostReply::Result(result)) => {
-                    *slot = Some(process);
-                    return Ok(result);
-                }
-                Ok(HostReply::NotStarted) if reconnects > reconnects_before => continue,
-                Ok(HostReply::Failed(cause)) => cause,
-                _ => "the host sent an unexpected message".to_owned(),
-            };
-            process.abandon();
-            return Err(lost(&cause));
+            if pending.reconnects == reconnects {
+                process.abandon();
+                return Err(lost(UNEXPECTED));
+            }
+            reconnects = pending.reconnects;
         }
     }
 
@@ -176,6 +206,74 @@ impl HostSessions {
     ) -> (Map<String, Value>, PredictedFiles) {
         let _running = RunningModule::begin("this machine", &call.module);
         self.worker.run(call, user.as_ref())
+    }
+}
+
+fn lost_connection(module: &str, cause: &str) -> String {
+    format!(
+        "the connection was lost: {cause}; the module '{module}' may have run, or may still run"
+    )
+}
+
+/// What a new connection needs to fetch a reply.
+struct PendingRequest {
+    target: Target,
+    position: JournalPosition,
+    outage_timeout: Duration,
+    reconnects: u32,
+}
+
+/// The results of [`HostRequest::Items`].
+struct RunningItems<'a> {
+    sessions: &'a HostSessions,
+    slot: OwnedMutexGuard<Option<HostProcess>>,
+    request: PendingRequest,
+    module: String,
+    count: usize,
+    send_error: Option<String>,
+    /// The process in the slot is not the one that has received the request.
+    has_reconnected: bool,
+    /// `None` after the last reply.
+    running: Option<RunningModule>,
+}
+
+impl Iterator for RunningItems<'_> {
+    type Item = Result<Map<String, Value>, Unreachable>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let running = self.running.take()?;
+        let (mut process, files) = (self.slot.take()?, OfferedFiles::default());
+        let reply = match self.send_error.take() {
+            Some(cause) => Err(cause),
+            None if self.has_reconnected => {
+                process.ask(&HostRequest::Follow(self.request.position.clone()), &files)
+            }
+            None => process.receive(&files),
+        };
+        let received = self.sessions.recover(process, reply, &mut self.request, &files);
+        self.has_reconnected |= std::mem::take(&mut self.request.reconnects) > 0;
+        self.request.position.item += 1;
+        let is_last = self.request.position.item >= self.count;
+        match received {
+            Ok((process, result)) => {
+                *self.slot = Some(process);
+                if result.is_some() && !is_last {
+                    self.running = Some(running);
+                }
+                result.map(Ok)
+            }
+            Err(cause) => {
+                let others = if is_last { "" } else { ", also for the next items of the loop" };
+                Some(Err(Unreachable(lost_connection(&self.module, &cause) + others)))
+            }
+        }
+    }
+}
+
+impl Drop for RunningItems<'_> {
+    /// The next request must not get the replies to this one.
+    fn drop(&mut self) {
+        self.for_each(drop);
     }
 }
 
@@ -199,6 +297,42 @@ impl Hosts for HostSessions {
             predicted().insert(target.host.clone(), files);
         }
         Ok(result)
+    }
+
+    fn run_items(&self, target: &Target, calls: Vec<ItemCall>, predicts: bool) -> ItemResults<'_> {
+        let Some(module) = calls.first().map(|item| item.call.module.clone()) else {
+            return Box::new(std::iter::empty());
+        };
+        let mut slot = self.slot(target);
+        let mut process = match self.take_process(&mut slot, target, OUTAGE_TIMEOUT) {
+            Ok(process) => process,
+            Err(error) => return Box::new(std::iter::once(Err(error))),
+        };
+        let for_host = |item: ItemCall| ItemCall { user: self.user_for(target, item.user), ..item };
+        let (count, calls) = (calls.len(), calls.into_iter().map(for_host).collect());
+        let running = Some(RunningModule::begin(&target.host, &module));
+        let send_error = process.send(&HostRequest::Items { calls, predicts }).err();
+        let request = PendingRequest {
+            target: target.clone(),
+            position: process.position(),
+            outage_timeout: OUTAGE_TIMEOUT,
+            reconnects: 0,
+        };
+        *slot = Some(process);
+        Box::new(RunningItems {
+            sessions: self,
+            slot,
+            request,
+            module,
+            count,
+            send_error,
+            has_reconnected: false,
+            running,
+        })
+    }
+
+    fn lookahead_time(&self) -> Duration {
+        LOOKAHEAD_TIME
     }
 
     fn call(

@@ -120,6 +120,11 @@ impl Answers {
         cache.answers.push((request, answer));
     }
 
+    /// Removes an answer, so that the request is made again.
+    pub fn forget(&self, request: &ControllerRequest) {
+        self.lock().answers.retain(|(cached, _)| cached != request);
+    }
+
     /// Provides the variables of all hosts, for the `hostvars` requests of the current task.
     pub fn set_vars_of_all_hosts(&self, hosts: &Arc<AllHostVars>) {
         self.lock().all_hosts = Arc::clone(hosts);

@@ -159,7 +159,7 @@ impl ControllerRequest {
     }
 
     /// Whether the answer differs each time, and is therefore valid for only one loop item or attempt.
-    fn is_volatile(&self) -> bool {
+    pub(crate) fn is_volatile(&self) -> bool {
         const PLUGINS: &[&str] = &["lines", "now", "password", "pipe", "url"];
         matches!(self, Self::Lookup { plugin, .. } if PLUGINS.contains(&plugin.as_str()))
             || matches!(self, Self::Plugin(_) | Self::PythonArchives(_) | Self::Repeated { .. })

@@ -2,7 +2,9 @@
 
 use super::Target;
 use mesoform_modules::{Become, Call};
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
+use std::time::Duration;
 
 /// Maximum size of the result of a task in bytes.
 const MAX_RESULT_SIZE: usize = 15 * 1024 * 1024;
@@ -10,6 +12,16 @@ const MAX_RESULT_SIZE: usize = 15 * 1024 * 1024;
 /// Why a host cannot be reached.
 #[derive(Debug, Clone)]
 pub struct Unreachable(pub String);
+
+/// The call of a loop item, for [`Hosts::run_items`].
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ItemCall {
+    pub call: Call,
+    pub user: Option<Become>,
+}
+
+/// Yields each result of [`Hosts::run_items`] as it arrives. The connection is in use until this is dropped.
+pub type ItemResults<'a> = Box<dyn Iterator<Item = Result<Map<String, Value>, Unreachable>> + 'a>;
 
 /// The hosts of a run. Their results are only data: a host cannot choose what the operator's machine does.
 pub trait Hosts: Sync {
@@ -25,6 +37,16 @@ pub trait Hosts: Sync {
         user: Option<Become>,
         predicts: bool,
     ) -> Result<Map<String, Value>, Unreachable>;
+
+    /// Like [`Self::run_task`] for each call in order, with one request to a remote host. The calls have no streamed files.
+    ///
+    /// The results end after an error, and after a result for which [`may_end_loop`] holds. The host may also stop before
+    /// any other call. If the results end without an error, the remaining calls have not run, and will not run.
+    fn run_items(&self, target: &Target, calls: Vec<ItemCall>, predicts: bool) -> ItemResults<'_>;
+
+    /// How long a loop may render further items for [`Self::run_items`], which delays its current one. Zero: each item makes
+    /// its own call.
+    fn lookahead_time(&self) -> Duration;
 
     /// Runs one module call. Without `user`, the call runs as the user who logs in to the host, and
     /// on this machine as the user of this process.
@@ -46,6 +68,11 @@ pub trait Hosts: Sync {
 
     /// The user who logs in to a host, for the variable `ansible_user`. `None`: unknown before the first connection.
     fn login(&self, host: &str) -> Option<String>;
+}
+
+/// Whether the result of a module can be the last one of its loop. `uri`, for example, has a field for each HTTP header.
+pub fn may_end_loop(result: &Map<String, Value>) -> bool {
+    result.contains_key("unreachable")
 }
 
 /// Replaces the result of a task by an error if it is too large for a host to send.

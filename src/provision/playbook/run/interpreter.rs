@@ -3,7 +3,7 @@
 use super::actions::INCLUDE_ERROR;
 use super::cursor::{AfterFailure, Position, TaskPosition};
 use super::facts::are_gathered;
-use super::hosts::Hosts;
+use super::hosts::{Hosts, ItemResults};
 use super::report::take_warnings;
 use super::state::FatalError;
 use super::variables::HostVariables;
@@ -26,8 +26,9 @@ pub fn interpret(
     hosts: &dyn Hosts,
     report: &mut dyn FnMut(Report),
 ) -> SegmentEnd {
-    let mut interpreter = Interpreter { segment, hosts, report };
+    let mut interpreter = Interpreter { segment, hosts, report, item_results: None };
     let reason = interpreter.run();
+    interpreter.store_early_results();
     SegmentEnd { state: interpreter.segment.state, reason }
 }
 
@@ -35,6 +36,8 @@ pub(super) struct Interpreter<'a> {
     pub segment: Segment,
     pub hosts: &'a dyn Hosts,
     pub report: &'a mut dyn FnMut(Report),
+    /// The results of the loop items that were sent early.
+    pub item_results: Option<ItemResults<'a>>,
 }
 
 /// Why the segment ends before or within a task.
@@ -237,6 +240,7 @@ impl Interpreter<'_> {
             can_ask_python: true,
             replaced_plugins: Arc::clone(&program.replaced_plugins),
             lookup_counts: None,
+            early: None,
         };
         Scope::new(host.of_task(task, params, program), context)
     }

@@ -58,6 +58,7 @@ impl Interpreter<'_> {
         // of each item in `progress.packages`.
         self.change_packages(task, at, loop_spec, &items, scope)?;
         while let Some(item) = items.get(self.segment.state.progress.results.len()) {
+            self.send_items_early(task, at, loop_spec, &items, scope)?;
             let index = self.segment.state.progress.results.len();
             let progress = &mut self.segment.state.progress;
             let packages = progress.packages.as_mut();
@@ -85,6 +86,7 @@ impl Interpreter<'_> {
                 self.pause(scope.render(pause).ok().as_ref());
             }
         }
+        self.item_results = None;
         let results = std::mem::take(&mut self.segment.state.progress.results);
         let has_items = true;
         Ok(self.task_result(task, loop_result(results), has_items))

@@ -5,7 +5,7 @@
 //! ```
 //!
 //! All tasks are evaluated on the operator's machine, by one interpreter for each host. A host only receives rendered
-//! calls of modules, one at a time. An interpreter pauses when a task needs a file or a lookup ([`ControllerRequest`]), or
+//! calls of modules. An interpreter pauses when a task needs a file or a lookup ([`ControllerRequest`]), or
 //! must wait for other hosts ([`Wait`]).
 
 mod actions;
@@ -18,6 +18,7 @@ mod facts;
 mod hosts;
 mod interpreter;
 mod keywords;
+mod lookahead;
 mod loops;
 mod meta;
 mod notify;
@@ -46,8 +47,10 @@ pub use drive::{
     Event, Observer, Outcome, PlayKeywords, RunOptions, check_patterns, groups_of, hosts_of,
     prepare_plugins, run, tasks_in_order,
 };
-pub use hosts::{Hosts, Unreachable, with_limited_size};
+pub use hosts::{Hosts, ItemCall, ItemResults, Unreachable, may_end_loop, with_limited_size};
 pub use interpreter::interpret;
+#[cfg(test)]
+pub(crate) use lookahead::MODULES_WITH_FACTS;
 pub use report::{Counts, Recap, Report, Status};
 pub use report_queue::ReportQueue;
 pub use segment::{EndReason, Permit, PlayContext, Segment, SegmentEnd, Wait};

@@ -1,5 +1,6 @@
 use super::cursor::IncludedFile;
 use super::facts::add_facts;
+use super::lookahead::Lookahead;
 use super::{Cursor, Position};
 use crate::model::Vars;
 use serde_json::{Map, Value};
@@ -58,6 +59,7 @@ pub struct Progress {
     /// Per-item results of a package loop that ran as one call of the package manager. Each result
     /// is kept until the loop processes its item.
     pub packages: Option<Vec<Option<Map<String, Value>>>>,
+    pub lookahead: Lookahead,
     /// The results of the completed loop items.
     pub results: Vec<Map<String, Value>>,
     /// The result of a module before `changed_when`, `failed_when` and `until`.

@@ -2,6 +2,7 @@
 
 use super::cursor::TaskPosition;
 use super::interpreter::{Interpreter, Stop, TaskResult, stop_if_unanswered};
+use super::lookahead::EarlyResult;
 use super::{Report, Status};
 use crate::model::ACTIONS;
 use crate::template::{EvalError, Scope, is_truthy};
@@ -56,13 +57,7 @@ impl Interpreter<'_> {
         scope: &Arc<Scope>,
     ) -> std::result::Result<Map<String, Value>, Stop> {
         self.segment.answers.begin_item();
-        // Render these keywords first. After the module has run, a request to the operator's machine would restart
-        // the task and run the module again.
-        let pause = task.loop_spec.iter().flat_map(|it| &it.control.pause);
-        for value in task.notify.iter().chain(pause) {
-            drop(stop_if_unanswered(scope.render(value))?);
-        }
-        let keywords = true_keywords(task, scope)?;
+        let keywords = render_keywords(task, scope)?;
         let mut result = match self.run_attempts(task, at, scope) {
             Ok(result) => result,
             Err(EvalError::Unanswered(request)) => return Err(Stop::Ask(request)),
@@ -92,6 +87,13 @@ impl Interpreter<'_> {
         scope: &Arc<Scope>,
     ) -> Result<Map<String, Value>> {
         self.restart_random(scope);
+        if self.segment.state.progress.raw.is_none() {
+            match self.early_result()? {
+                Some(EarlyResult::Skipped(result)) => return Ok(result),
+                Some(EarlyResult::Raw(raw)) => self.segment.state.progress.raw = Some(raw),
+                None => {}
+            }
+        }
         let progress = &self.segment.state.progress;
         let is_resumed = progress.raw.is_some() || progress.attempts > 0;
         if !is_resumed
@@ -175,7 +177,7 @@ impl Interpreter<'_> {
     /// Reseeds the generator, so that an item or attempt gets the same random numbers each time it is evaluated.
     pub(super) fn restart_random(&self, scope: &Scope) {
         let progress = &self.segment.state.progress;
-        scope.context.random.restart(format!("{} {}", progress.results.len(), progress.attempts));
+        restart_random_at(scope, progress.results.len(), progress.attempts);
     }
 
     pub(super) fn pause(&self, seconds: Option<&Value>) {
@@ -195,6 +197,24 @@ fn has_failed(result: &Map<String, Value>, has_items: bool) -> bool {
         }
         _ => result.get("failed").is_some_and(is_truthy),
     }
+}
+
+/// See [`Interpreter::restart_random`].
+pub(super) fn restart_random_at(scope: &Scope, item: usize, attempts: u64) {
+    scope.context.random.restart(format!("{item} {attempts}"));
+}
+
+/// Renders the keywords that are needed after the module has run, and returns [`true_keywords`]. Then, a request to the
+/// operator's machine would restart the task and run the module again.
+pub(super) fn render_keywords(
+    task: &Task,
+    scope: &Arc<Scope>,
+) -> std::result::Result<BTreeSet<String>, Stop> {
+    let pause = task.loop_spec.iter().flat_map(|it| &it.control.pause);
+    for value in task.notify.iter().chain(pause) {
+        drop(stop_if_unanswered(scope.render(value))?);
+    }
+    true_keywords(task, scope)
 }
 
 /// The keywords in [`SAVED_KEYWORDS`] that are true for an item, or for a task without a loop.

@@ -53,6 +53,9 @@ impl Evaluation {
 
     /// The answer of the operator's machine. Without one, the attempt ends, and is repeated once it is available.
     pub fn answer(&self, request: ControllerRequest) -> Result<Answer> {
+        if request.is_volatile() {
+            self.refuse_early_rendering()?;
+        }
         match self.scope.context.answers.get(&request) {
             Some(Answer::Failed(cause)) => Err(Error::failed(cause)),
             Some(answer) => Ok(answer),
@@ -61,6 +64,11 @@ impl Evaluation {
                 Err(Error::abort("an answer of the operator's machine is missing"))
             }
         }
+    }
+
+    /// Ends the attempt if it is for a loop item whose turn has not come.
+    pub fn refuse_early_rendering(&self) -> Result<()> {
+        if self.scope.note_dependency() { Err(too_early()) } else { Ok(()) }
     }
 
     /// Lets the attempt end with a request, whatever its result.
@@ -87,8 +95,15 @@ impl Evaluation {
     }
 }
 
+fn too_early() -> Error {
+    Error::abort("the value can depend on earlier items of the loop")
+}
+
 impl Environment for Evaluation {
     fn variable(self: Rc<Self>, name: &str) -> Result<Option<Value>> {
+        if self.scope.note_variable(|registered| registered == name) {
+            return Err(too_early());
+        }
         match self.scope.layers.iter().find(|layer| layer.vars.contains_key(name)) {
             _ if name.starts_with(INTERNAL) => Ok(None),
             _ if name == "ansible_version" => self.operator_value("ansible version").map(Some),

@@ -9,10 +9,12 @@
 //! - `host_vars`, `magic`: the variables that no layer holds.
 //! - `resolve`: evaluates a template on the operator's machine until all its requests are answered.
 //! - `conditions`, `source`: `when` and other conditions.
+//! - `early`: whether a loop item can be rendered before the earlier items have run.
 //! - `lookups`, `sequences`: the lookups that only transform values. Add one to `lookups::built_in`.
 //! - `plugins`: filters, tests and lookups in Python.
 
 mod conditions;
+mod early;
 mod evaluation;
 mod host_vars;
 mod lookups;
@@ -26,6 +28,7 @@ mod source;
 mod values;
 
 pub use conditions::is_name_or_number;
+pub use early::EarlyRendering;
 pub use magic::{CONNECTION, CONNECTION_KEYWORDS, KEYWORDS, MANAGED, PLAY_HOSTS, file_vars};
 pub use mesoform_jinja::{TemplateOptions, is_template};
 pub use mesoform_value::stored::OMIT;

@@ -91,6 +91,7 @@ pub fn apply(
     inputs: &[Value],
     args: &Args,
 ) -> Result<Vec<Value>> {
+    evaluation.refuse_early_rendering()?;
     let inputs = inputs.iter().map(Value::to_stored).collect::<Result<_>>()?;
     let call = PluginCall { inputs, ..new_call(kind, name, args)? };
     let request = || ControllerRequest::Plugin(Box::new(call.clone()));

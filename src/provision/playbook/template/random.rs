@@ -19,6 +19,12 @@ impl Random {
         Self { seed, used: Mutex::default() }
     }
 
+    /// A generator for the same sequences, which leaves the state of this one as it is.
+    #[must_use]
+    pub fn with_same_seed(&self) -> Self {
+        Self::new(self.seed.clone())
+    }
+
     /// Restarts the sequence for a loop item or attempt, which may be evaluated several times.
     pub fn restart(&self, item_or_attempt: String) {
         *self.used.lock().unwrap_or_else(PoisonError::into_inner) = (item_or_attempt, 0);

@@ -3,7 +3,7 @@
 use super::evaluation::Evaluation;
 use super::magic::{INTERNAL, KEYWORDS};
 use super::random::Random;
-use super::{EvalError, OMIT, TemplateOptions, is_template};
+use super::{EarlyRendering, EvalError, OMIT, TemplateOptions, is_template};
 use crate::Dialect;
 use crate::python::PluginKind;
 use crate::request::Answers;
@@ -56,6 +56,8 @@ pub struct TaskContext {
     pub replaced_plugins: Arc<BTreeSet<(PluginKind, String)>>,
     /// The number of calls of each lookup so far. `None`: equal calls share one answer.
     pub lookup_counts: Option<Arc<Mutex<BTreeMap<String, usize>>>>,
+    /// Set while a loop item is rendered before the earlier items have run.
+    pub early: Option<Arc<EarlyRendering>>,
 }
 
 /// All variables of one task on one host. Earlier layers take precedence over later ones.
@@ -112,11 +114,13 @@ impl Scope {
 
     /// The unrendered value of a variable, and whether its layer allows templates. Also finds internal variables.
     pub fn raw(&self, name: &str) -> Option<(&Json, bool)> {
+        self.note_variable(|registered| registered == name);
         self.layers.iter().find_map(|layer| Some((layer.vars.get(name)?, layer.is_template)))
     }
 
     /// The names of all variables.
     pub fn names(&self) -> Vec<&String> {
+        self.note_variable(|_| true);
         let names = self.layers.iter().flat_map(|layer| layer.vars.keys());
         let mut names: Vec<&String> = names.filter(|name| !name.starts_with(INTERNAL)).collect();
         names.sort();

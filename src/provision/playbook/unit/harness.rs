@@ -115,7 +115,8 @@ impl Site {
         let lines = recorder.lines.into_inner().unwrap();
         let warnings = recorder.warnings.into_inner().unwrap();
         let questions = recorder.questions.into_inner().unwrap();
-        RunLog { lines, warnings, questions, recap: outcome.recap }
+        let reports = recorder.reports.into_inner().unwrap();
+        RunLog { lines, reports, warnings, questions, recap: outcome.recap }
     }
 }
 
@@ -128,6 +129,8 @@ pub struct RunLog {
     /// `debug` tasks, the status is the message instead of `ok`. Each title ends with the task's
     /// position, which [`Self::normalized`] removes.
     pub lines: Vec<(String, Vec<String>)>,
+    /// The reports of all hosts, in output order.
+    pub reports: Vec<Report>,
     /// Warnings of the run and of modules.
     pub warnings: Vec<String>,
     /// The prompts that the run has shown to the operator.
@@ -155,6 +158,7 @@ impl RunLog {
 #[derive(Default)]
 struct Recorder {
     lines: Mutex<Vec<(String, Vec<String>)>>,
+    reports: Mutex<Vec<Report>>,
     warnings: Mutex<Vec<String>>,
     questions: Mutex<Vec<String>>,
     /// The answers to the next questions. Later questions get no answer, as without a terminal.
@@ -170,6 +174,9 @@ impl Recorder {
 impl Observer for Recorder {
     fn on(&self, event: Event<'_>) {
         let mut lines = self.lines.lock().unwrap();
+        if let Event::Report { report, .. } = event {
+            self.reports.lock().unwrap().push(report.clone());
+        }
         match event {
             Event::Warning { text } => self.warnings.lock().unwrap().push(text.to_owned()),
             Event::Report { report: Report::Warning { text, .. }, .. } => {

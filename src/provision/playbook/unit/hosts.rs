@@ -1,11 +1,14 @@
 //! Fake hosts for tests. They run all modules on this machine, but requests and results are
 //! serialized as for remote hosts.
 
-use crate::run::{Hosts, Target, Unreachable, with_limited_size};
+use crate::run::{
+    Hosts, ItemCall, ItemResults, Target, Unreachable, may_end_loop, with_limited_size,
+};
 use mesoform_modules::{Become, Call, FETCH_MODULE, OfferedFiles, PredictedFiles, Worker};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 /// The host (`None`: this machine), module and password of a call.
 pub type DirectCall = (Option<String>, String, Option<String>);
@@ -29,10 +32,16 @@ pub struct TestHosts {
     pub workers: Mutex<BTreeMap<String, Worker>>,
     /// The files that check mode predicts, by host.
     pub predicted: Mutex<BTreeMap<String, PredictedFiles>>,
+    /// Each loop item makes its own call.
+    pub has_no_lookahead: bool,
+    /// The hosts stop after this number of calls of one request, as after a slow item.
+    pub calls_per_request: Option<usize>,
+    /// The number of calls in each request of [`Hosts::run_task`] and [`Hosts::run_items`].
+    pub requests: Mutex<Vec<usize>>,
 }
 
-impl Hosts for TestHosts {
-    fn run_task(
+impl TestHosts {
+    fn run_call(
         &self,
         target: &Target,
         call: Call,
@@ -59,6 +68,38 @@ impl Hosts for TestHosts {
         }
         self.modify_result.iter().for_each(|modify_result| modify_result(&mut result));
         Ok(serde_json::from_str(&json!(with_limited_size(result)).to_string()).unwrap())
+    }
+}
+
+impl Hosts for TestHosts {
+    fn run_task(
+        &self,
+        target: &Target,
+        call: Call,
+        user: Option<Become>,
+        predicts: bool,
+    ) -> Result<Map<String, Value>, Unreachable> {
+        self.requests.lock().unwrap().push(1);
+        self.run_call(target, call, user, predicts)
+    }
+
+    /// Runs all calls before it returns the first result, as a host that is faster than the operator's machine would.
+    fn run_items(&self, target: &Target, calls: Vec<ItemCall>, predicts: bool) -> ItemResults<'_> {
+        self.requests.lock().unwrap().push(calls.len());
+        let mut results = Vec::new();
+        for item in calls.into_iter().take(self.calls_per_request.unwrap_or(usize::MAX)) {
+            let result = self.run_call(target, item.call, item.user, predicts);
+            let is_last = result.as_ref().map_or(true, may_end_loop);
+            results.push(result);
+            if is_last {
+                break;
+            }
+        }
+        Box::new(results.into_iter())
+    }
+
+    fn lookahead_time(&self) -> Duration {
+        if self.has_no_lookahead { Duration::ZERO } else { Duration::MAX }
     }
 
     fn call(

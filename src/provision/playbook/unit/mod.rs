@@ -11,6 +11,7 @@ mod groups;
 mod harness;
 mod hosts;
 mod loading;
+mod lookahead;
 mod old_ansible;
 mod old_playbooks;
 mod oracle;

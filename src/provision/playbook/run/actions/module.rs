@@ -6,7 +6,7 @@ use crate::python::SYNCHRONIZE;
 use crate::run::Unreachable;
 use crate::run::cursor::TaskPosition;
 use crate::run::interpreter::Interpreter;
-use crate::run::{Answer, ControllerRequest, FileKind};
+use crate::run::{Answer, ControllerRequest, FileKind, ItemCall, Target};
 use crate::template::{EvalError, Scope, is_template, python_text};
 use crate::words::RAW;
 use crate::{Action, Task};
@@ -35,12 +35,9 @@ impl Interpreter<'_> {
         scope: &Arc<Scope>,
     ) -> Result<Fields> {
         let module = module_name(&task.action);
-        let mut args = arguments(task, scope)?;
+        let args = module_arguments(task, scope)?;
         if self.needs_rsync(task, scope, &args)? {
             return self.run_plugin(SYNCHRONIZE, task, at, scope);
-        }
-        if module == "shell" && args.get("executable").is_none_or(Value::is_null) {
-            args.extend(default_shell(task, scope)?.map(|shell| ("executable".to_owned(), shell)));
         }
         let scope = &match module.as_str() {
             "synchronize" => scope.with(self.rsync_connection(&args)),
@@ -72,6 +69,37 @@ impl Interpreter<'_> {
             }
             _ => self.attachments(task, at, scope, &args)?,
         };
+        let call = Call { lists_packages, ..self.module_call(task, scope, args, attachments)? };
+        let result = self.call_module(task, at, scope, call)?;
+        self.unless_packages_are_missing(result)
+    }
+
+    /// Renders the call of a module other than `synchronize`, without making it. `None` if it does not go directly to the
+    /// task's own, remote host.
+    pub(in crate::run) fn remote_call(
+        &self,
+        task: &Task,
+        at: &TaskPosition,
+        scope: &Arc<Scope>,
+    ) -> Result<Option<(Target, ItemCall)>> {
+        let args = module_arguments(task, scope)?;
+        let attachments = self.attachments(task, at, scope, &args)?;
+        let call = self.module_call(task, scope, args, attachments)?;
+        match self.direct_target(task, scope)? {
+            Some(target) if !target.is_local => {
+                Ok(Some((target, ItemCall { call, user: self.user(task, scope)? })))
+            }
+            _ => Ok(None),
+        }
+    }
+
+    fn module_call(
+        &self,
+        task: &Task,
+        scope: &Arc<Scope>,
+        args: Fields,
+        attachments: Vec<Attachment>,
+    ) -> Result<Call> {
         // Other modules in Python get no files of the operator's machine.
         let python = match attachments.is_empty() || task.action.name() == "unarchive" {
             true => self.python_call(task, scope, &args)?.map(Box::new),
@@ -96,7 +124,7 @@ impl Interpreter<'_> {
             Some(limit) => Some(limit),
             None => seconds("timeout")?.filter(|limit| *limit > 0),
         };
-        let call = Call {
+        Ok(Call {
             module: module_name(&task.action),
             arguments: with_mappings_as_text(&task.action, args),
             check,
@@ -109,11 +137,9 @@ impl Interpreter<'_> {
             is_async,
             is_detached,
             results_file: None,
-            lists_packages,
+            lists_packages: false,
             python,
-        };
-        let result = self.call_module(task, at, scope, call)?;
-        self.unless_packages_are_missing(result)
+        })
     }
 
     /// The files of the operator's machine that a module needs.
@@ -220,6 +246,15 @@ impl Interpreter<'_> {
             other => Err(EvalError::Failed(text_of(&super::unexpected(&other)["msg"]))),
         }
     }
+}
+
+/// The rendered arguments, with the default shell.
+fn module_arguments(task: &Task, scope: &Arc<Scope>) -> Result<Fields> {
+    let mut args = arguments(task, scope)?;
+    if module_name(&task.action) == "shell" && args.get("executable").is_none_or(Value::is_null) {
+        args.extend(default_shell(task, scope)?.map(|shell| ("executable".to_owned(), shell)));
+    }
+    Ok(args)
 }
 
 /// The name by which a worker finds the module.
