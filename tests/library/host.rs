@@ -265,7 +265,7 @@ impl Host {
         cgroup::thaw(&self.inner.machine);
     }
 
-    fn init(&self) -> Option<i32> {
+    pub(crate) fn init(&self) -> Option<i32> {
         let mut running = self.running();
         let processes = running.as_mut()?;
         if processes.init.is_none() {

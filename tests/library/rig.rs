@@ -186,21 +186,9 @@ impl Rig {
 
     /// The same with Debian testing, set up like Ubuntu 26.04 (`tests/rig/testing`).
     pub fn testing_docker_host(&self, name: &str) -> Host {
-        let host = self
-            .host_on(&base::output_path("tests/rig/testing", &[]), name)
-            .with_current_docker(&[]);
-        let file = host.root().join("etc/docker/daemon.json");
-        let settings = fs::read_to_string(&file).unwrap();
-        fs::write(
-            file,
-            settings.replacen('{', r#"{"features": {"containerd-snapshotter": true}, "#, 1),
-        )
-        .unwrap();
-        // overlayfs cannot store layers on the host's root, which is an overlay itself.
-        fs::create_dir_all(host.root().join("etc/containerd")).unwrap();
-        let settings = format!("version = 2\nroot = \"{DOCKER_STORAGE}/image-store\"\n");
-        fs::write(host.root().join("etc/containerd/config.toml"), settings).unwrap();
-        host
+        self.host_on(&base::output_path("tests/rig/testing", &[]), name)
+            .with_current_docker(&[])
+            .with_containerd_store()
     }
 
     /// The same with Podman.
@@ -326,6 +314,16 @@ impl Rig {
     #[track_caller]
     pub fn mesoform_with_timeout(&self, limit: Duration, arguments: &[&str]) -> Run {
         run(&mut self.mesoform_command(arguments), limit)
+    }
+
+    /// Runs mesoform in the network of a host, whose [lent engine](Host::lend_engine) then shares its loopback.
+    #[track_caller]
+    pub fn mesoform_beside(&self, host: &Host, arguments: &[&str]) -> Run {
+        let init = host.init().expect("the host has no power").to_string();
+        let mut command = Command::new("nsenter");
+        command.args(["-t", &init, "-n", "--"]).arg(binary::tested()).args(arguments);
+        self.use_own_home(&mut command);
+        run(&mut command, MESOFORM_TIMEOUT)
     }
 
     /// Starts mesoform without waiting.

@@ -2,7 +2,7 @@
 
 use mesoform_tests::{Cluster, Host, Request, Rig, Run, eventually};
 use std::fs;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const PATIENCE: Duration = Duration::from_secs(120);
 const INVENTORY: &str = "[masters]\nm[1:3]\n[agents]\na1\n";
@@ -55,6 +55,62 @@ fn build(laptop: &Host, engine: &str, version: &str) {
 
 fn deploy(cluster: &Cluster<'_>) -> Run {
     cluster.run(&["app", "deploy", "shop.yml", "--push"]).expect_success()
+}
+
+/// On the laptop itself, the engine pushes to the command. From the operator's machine, it is a remote engine.
+fn engine_exports_only_missing_layers(
+    rig: &Rig,
+    cluster: &Cluster<'_>,
+    laptop: &Host,
+    engine: &str,
+) {
+    let (program, calls) = (rig.dir().join("bin").join(engine), rig.dir().join("calls"));
+    let log = format!("\necho \"$1\" >>'{}'\n", calls.display());
+    fs::write(&program, fs::read_to_string(&program).unwrap().replacen('\n', &log, 1)).unwrap();
+    let has_called = |command: &str| fs::read_to_string(&calls).unwrap().contains(command);
+    let digest = |run: Run| run.text().rsplit_once("its digest is ").unwrap().1.to_owned();
+    let loopback_bytes = || -> u64 {
+        let line = laptop.run("grep lo: /proc/net/dev");
+        line.text().split_whitespace().nth(1).unwrap().parse().unwrap()
+    };
+    let push = |outcome: &str| {
+        fs::write(&calls, "").unwrap();
+        let list = format!(
+            "{engine} images --digests --format '{{{{.Repository}}}} {{{{.Tag}}}} {{{{.Digest}}}} {{{{.ID}}}}' | sort"
+        );
+        let (images, before) = (laptop.run(&list).expect_success(), loopback_bytes());
+        let run = rig.mesoform_beside(laptop, &["image", "push", "shop/web", "-i", "cluster.ini"]);
+        let digest = digest(run.expect_success().expect_output(outcome));
+        assert!(!has_called("save"));
+        assert_eq!(laptop.run(&list).text(), images.text());
+        (digest, loopback_bytes() - before)
+    };
+    // The engine has never pushed the lower layer, so it cannot ask for it.
+    build(laptop, engine, "first");
+    let (first, exported) = push("sent ");
+    assert!(exported > LOWER_LAYER_BYTES, "{exported}");
+
+    // The cluster does not list the layers that only this tag has used, so they are compressed again.
+    cluster.run(&["image", "remove", "shop/web"]).expect_success();
+    fs::write(&calls, "").unwrap();
+    let start = Instant::now();
+    let saved = cluster.run(&["image", "push", "shop/web"]).expect_output("sent 0 of ");
+    rig.log(&format!("the push from a remote {engine} has taken {:?}", start.elapsed()));
+    assert!(has_called("save") && !has_called("push"));
+    assert_eq!(digest(saved), first);
+
+    laptop.run(&format!("{engine} tag shop/web shop/first")).expect_success();
+    build(laptop, engine, "second");
+    let (_, exported) = push("sent 1 of ");
+    assert!(exported < LOWER_LAYER_BYTES / 8, "{exported}");
+
+    // The engine has pushed the upper layer before, and the cluster does not list it.
+    laptop
+        .run(&format!("{engine} tag shop/first shop/web && {engine} rmi shop/first"))
+        .expect_success();
+    let (again, exported) = push("sent 0 of ");
+    assert!(exported < LOWER_LAYER_BYTES / 8, "{exported}");
+    assert_eq!(again, first);
 }
 
 #[track_caller]
@@ -198,6 +254,31 @@ fn engines_are_clients_of_the_store_and_secrets_outlast_a_restore_long() {
 }
 
 #[test]
+fn other_engines_export_only_missing_layers_long() {
+    let Some(rig) = Rig::with_binary("other_engines_export") else { return };
+    let _master = rig.host("m1");
+    let cluster = &rig.cluster("[masters]\nm1\n[agents]\nm1\n");
+    cluster.up().expect_success();
+    let docker = rig.current_docker_host("docker", &[]).with_containerd_store();
+    for (host, engine) in [
+        (docker, "docker"),
+        (rig.current_podman_host("podman", &[]), "podman"),
+        (rig.podman_host("older"), "podman"),
+    ] {
+        let laptop = laptop(&rig, host, engine);
+        // Docker is asked first.
+        laptop.lend_engine(rig.dir(), "docker");
+        // Without `Identity`, each image of containerd's store looks pulled, and is saved if the cluster has none of its layers.
+        laptop
+            .run(&format!("{engine} tag $(sed -n 's/^FROM //p' /src/Dockerfile) shop/base"))
+            .expect_success();
+        cluster.run(&["image", "push", "shop/base"]).expect_success();
+        engine_exports_only_missing_layers(&rig, cluster, &laptop, engine);
+        cluster.run(&["image", "remove", "shop/web"]).expect_success();
+    }
+}
+
+#[test]
 fn safeguards_keep_a_rejected_build_away_and_images_move_with_the_master() {
     let Some(rig) = Rig::with_binary("safeguards_keep_a_rejected_build_away") else { return };
     let laptop = laptop(&rig, rig.docker_host("laptop"), "docker");
@@ -234,4 +315,5 @@ fn safeguards_keep_a_rejected_build_away_and_images_move_with_the_master() {
         assert!(!cluster.run(args).expect_output(&format!("--allow {kind}")).success());
     }
     expect_answers(&rig, cluster, 1, "good blue sesame");
+    engine_exports_only_missing_layers(&rig, cluster, &laptop, "docker");
 }

@@ -52,6 +52,23 @@ impl Host {
         files::put(&self.root(), "etc/apt/sources.list", &source, 0o644);
     }
 
+    /// Makes a current Docker use containerd's image store. Call it before the first boot.
+    #[must_use]
+    pub fn with_containerd_store(self) -> Self {
+        let file = self.root().join("etc/docker/daemon.json");
+        let settings = fs::read_to_string(&file).unwrap();
+        fs::write(
+            file,
+            settings.replacen('{', r#"{"features": {"containerd-snapshotter": true}, "#, 1),
+        )
+        .unwrap();
+        // overlayfs cannot store layers on the host's root, which is an overlay itself.
+        fs::create_dir_all(self.root().join("etc/containerd")).unwrap();
+        let settings = format!("version = 2\nroot = \"{DOCKER_STORAGE}/image-store\"\n");
+        fs::write(self.root().join("etc/containerd/config.toml"), settings).unwrap();
+        self
+    }
+
     /// Arguments of systemd-nspawn that determine how the host boots.
     pub(super) fn init_arguments(&self) -> Vec<String> {
         let Some((storage, storage_path)) = self.inner.containers.get() else {

@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 const GZIP: &[u8] = b"\x1f\x8b";
 const ZSTD: &[u8] = b"\x28\xb5\x2f\xfd";
-const BUFFER_BYTES: usize = 1 << 20;
+pub const BUFFER_BYTES: usize = 1 << 20;
 const MAX_ENTRIES: usize = 100_000;
 const MAX_MANIFESTS: usize = 256;
 
@@ -36,10 +36,25 @@ pub struct Variant {
     pub config_bytes: Vec<u8>,
     pub config: Config,
     /// One for each diff id.
-    pub layers: Vec<Entry>,
+    pub layers: Vec<Layer>,
 }
 
-/// A file in the archive.
+#[derive(Clone)]
+pub enum Layer {
+    /// As in the engine's archive.
+    Exported(Entry),
+    /// With gzip, while the engine's archive has it uncompressed.
+    CompressedForPush(Entry),
+    /// The engine has not pushed the blob with this digest.
+    Skipped(Digest),
+}
+
+/// The cluster has lost a layer that the engine was told to skip.
+#[derive(Debug, thiserror::Error)]
+#[error("the engine has not exported a layer")]
+pub struct NotExported;
+
+/// A file in the archive, or a blob that the engine has pushed.
 #[derive(Clone)]
 pub struct Entry {
     file: Arc<File>,
@@ -99,6 +114,20 @@ impl Archive {
 }
 
 impl ArchivedImage {
+    /// `root` is its manifest or index.
+    pub fn of_blobs(
+        root: Digest,
+        blobs: &BTreeMap<Digest, Entry>,
+        layer: impl Fn(Digest) -> Layer,
+    ) -> anyhow::Result<Self> {
+        let entries = blobs
+            .iter()
+            .map(|(digest, blob)| (normalize(Path::new(&blob_path(*digest))), blob.clone()))
+            .collect();
+        let variants = Entries(entries).variants(root, |digest| Ok(layer(digest)))?;
+        Ok(Self { names: Vec::new(), variants })
+    }
+
     pub fn architectures(&self) -> Vec<&String> {
         self.variants.iter().map(|it| &it.config.platform.architecture).collect()
     }
@@ -143,7 +172,7 @@ impl Entries {
     }
 
     fn blob(&self, digest: Digest) -> anyhow::Result<Entry> {
-        self.get(&format!("blobs/sha256/{}", digest.hex()))
+        self.get(&blob_path(digest))
     }
 
     fn saved_images(&self, list: &[u8]) -> anyhow::Result<Vec<ArchivedImage>> {
@@ -151,7 +180,7 @@ impl Entries {
             let layers = layers
                 .iter()
                 .flatten()
-                .map(|path| self.get(path))
+                .map(|path| self.get(path).map(Layer::Exported))
                 .collect::<anyhow::Result<_>>()?;
             Ok(ArchivedImage {
                 names: repo_tags.unwrap_or_default(),
@@ -173,14 +202,20 @@ impl Entries {
             let name = name.or(item["annotations"]["org.opencontainers.image.ref.name"]
                 .as_str()
                 .filter(|it| it.contains([':', '/'])));
-            let variants = self.variants(Digest::deserialize(&item["digest"])?)?;
+            let variants = self.variants(Digest::deserialize(&item["digest"])?, |digest| {
+                self.blob(digest).map(Layer::Exported)
+            })?;
             Ok(ArchivedImage { names: name.map(str::to_owned).into_iter().collect(), variants })
         };
         index["manifests"].as_array().into_iter().flatten().map(image).collect()
     }
 
     /// Leaves out attestations, and the platforms that an index only names.
-    fn variants(&self, root: Digest) -> anyhow::Result<Vec<Variant>> {
+    fn variants(
+        &self,
+        root: Digest,
+        layer: impl Fn(Digest) -> anyhow::Result<Layer>,
+    ) -> anyhow::Result<Vec<Variant>> {
         let (mut variants, mut pending) = (Vec::new(), vec![self.blob(root)?]);
         for _ in 0..MAX_MANIFESTS {
             let Some(entry) = pending.pop() else { break };
@@ -194,7 +229,7 @@ impl Entries {
                 let layers = manifest
                     .layers()
                     .iter()
-                    .map(|layer| self.blob(layer.digest))
+                    .map(|descriptor| layer(descriptor.digest))
                     .collect::<anyhow::Result<_>>()?;
                 variants.push(Variant::new(&self.blob(config.digest)?, layers)?);
             }
@@ -205,7 +240,7 @@ impl Entries {
 }
 
 impl Variant {
-    fn new(config: &Entry, layers: Vec<Entry>) -> anyhow::Result<Self> {
+    fn new(config: &Entry, layers: Vec<Layer>) -> anyhow::Result<Self> {
         let config_bytes = config.content()?;
         let config = Config::parse(&config_bytes).map_err(anyhow::Error::msg)?;
         ensure!(
@@ -216,8 +251,33 @@ impl Variant {
     }
 }
 
+impl Layer {
+    /// The blob for the cluster, and its media type. It is the same after a push and from an archive.
+    pub fn to_blob(&self, diff_id: Digest) -> anyhow::Result<(Blob, &'static str)> {
+        match self {
+            Self::Exported(entry) => entry.to_layer(diff_id),
+            Self::CompressedForPush(entry) => {
+                Entry::of_file(spool(MultiGzDecoder::new(entry.clone()))?)?.to_layer(diff_id)
+            }
+            Self::Skipped(_) => bail!(NotExported),
+        }
+    }
+}
+
 impl Entry {
-    fn content(&self) -> anyhow::Result<Vec<u8>> {
+    pub fn of_file(file: File) -> io::Result<Self> {
+        Ok(Self { size: file.metadata()?.len(), offset: 0, file: Arc::new(file) })
+    }
+
+    pub fn size(&self) -> u64 {
+        self.size
+    }
+
+    pub fn is_gzip(&self) -> bool {
+        starts_with(&self.file, self.offset, GZIP)
+    }
+
+    pub fn content(&self) -> anyhow::Result<Vec<u8>> {
         ensure!(self.size <= MAX_DOCUMENT_BYTES as u64, "one of its JSON files is too large");
         let mut bytes = Vec::new();
         self.clone().read_to_end(&mut bytes)?;
@@ -225,14 +285,14 @@ impl Entry {
     }
 
     /// Compresses a layer, unless it is compressed. The same content gives the same blob. Also returns the media type.
-    pub fn to_layer(&self, diff_id: Digest) -> anyhow::Result<(Blob, &'static str)> {
+    fn to_layer(&self, diff_id: Digest) -> anyhow::Result<(Blob, &'static str)> {
         let reader = || BufReader::with_capacity(BUFFER_BYTES, self.clone());
         let copy = || Blob::write(|blob| io::copy(&mut reader(), blob).map(drop));
         if starts_with(&self.file, self.offset, ZSTD) {
             return Ok((copy()?, media_type::ZSTD_LAYER));
         }
         let mut found = None;
-        let blob = if starts_with(&self.file, self.offset, GZIP) {
+        let blob = if self.is_gzip() {
             let mut hasher = Hasher::new(io::sink());
             found = io::copy(&mut MultiGzDecoder::new(reader()), &mut hasher)
                 .ok()
@@ -263,6 +323,10 @@ impl Read for Entry {
         (self.offset, self.size) = (self.offset + count as u64, self.size - count as u64);
         Ok(count)
     }
+}
+
+fn blob_path(digest: Digest) -> String {
+    format!("blobs/sha256/{}", digest.hex())
 }
 
 fn starts_with(file: &File, offset: u64, magic: &[u8]) -> bool {

@@ -1,8 +1,10 @@
 //! Docker and Podman on this machine. Their programs know the user's context, remote host or virtual machine.
 
 use super::archive::Archive;
+use super::endpoint::NAME_PREFIX;
 use anyhow::{Context as _, bail};
 use mesoform_compose::Build;
+use mesoform_oci::Digest;
 use serde::Deserialize;
 use std::io::{BufWriter, ErrorKind, Seek as _};
 use std::path::Path;
@@ -15,6 +17,17 @@ const PROGRAMS: [&str; 2] = ["docker", "podman"];
 const INSPECT_TIMEOUT: Duration = Duration::from_secs(60);
 const BUILD_TIMEOUT: Duration = Duration::from_secs(4 * 3600);
 const SAVE_TIMEOUT: Duration = Duration::from_secs(3600);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// These scripts get the program, the image's id and the target. Their output ends with the push. At the end of their
+/// input they stop the push and remove the temporary tag, so that also happens if mesoform is killed.
+const DOCKER_PUSH: &str = r#"trap : HUP INT TERM
+"$0" tag "$1" "$2" && { "$0" push "$2" & }
+exec >/dev/null; read -r _; kill 0; wait
+"$0" rmi --no-prune "$2""#;
+const PODMAN_PUSH: &str = r#"trap : HUP INT TERM
+"$0" push --tls-verify=false --remove-signatures --compression-format=gzip "$1" "docker://$2" &
+exec >/dev/null; read -r _; kill 0; wait"#;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -29,6 +42,9 @@ pub struct LocalImage {
     healthcheck: serde_json::Value,
     /// Where it is in registries. containerd's store also lists its own images here, and Podman below `localhost/`.
     repo_digests: Option<Vec<String>>,
+    repo_tags: Option<Vec<String>>,
+    #[serde(default, rename = "RootFS")]
+    root_fs: serde_json::Value,
     /// Only with containerd's store.
     descriptor: Option<serde_json::Value>,
     /// Recent versions of Docker say here whether they have built or pulled it.
@@ -162,13 +178,70 @@ impl LocalImage {
             .with_context(|| format!("cannot read the image {name}"))
     }
 
+    /// Makes the engine send one request to `repository`, without the repetitions of a push. Another server at that
+    /// address gets nothing of the image, and cannot have content with this digest.
+    pub async fn probe(&self, repository: &str) {
+        let mut command = Command::new(self.program);
+        if self.program == "podman" {
+            command.args(["search", "--tls-verify=false", "--list-tags", repository]);
+        } else {
+            command.args(["pull", &format!("{repository}@sha256:{}", "0".repeat(64))]);
+        }
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        let _ = timeout(PROBE_TIMEOUT, command.kill_on_drop(true).status()).await;
+    }
+
+    /// Returns when the push has ended, with any result, or `stop` has. The receiver knows whether it is complete.
+    pub async fn push(
+        &self,
+        repository: &str,
+        stop: impl Future<Output = ()>,
+    ) -> anyhow::Result<()> {
+        let script = if self.program == "podman" { PODMAN_PUSH } else { DOCKER_PUSH };
+        let mut child = Command::new("sh")
+            .args(["-c", script, self.program, &self.id, &format!("{repository}:image")])
+            // Docker would sign the image.
+            .env_remove("DOCKER_CONTENT_TRUST")
+            // Ctrl-C does not reach this group, and `kill 0` reaches no other.
+            .process_group(0)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .spawn()?;
+        let (mut output, mut sink) = (child.stdout.take().context("no output")?, tokio::io::sink());
+        tokio::select! {
+            _ = timeout(SAVE_TIMEOUT, tokio::io::copy(&mut output, &mut sink)) => {}
+            () = stop => {}
+        }
+        drop(child.stdin.take());
+        timeout(INSPECT_TIMEOUT, child.wait()).await??;
+        Ok(())
+    }
+
+    /// Those of the platform that `inspect` shows.
+    pub fn diff_ids(&self) -> impl Iterator<Item = Digest> {
+        let layers = self.root_fs["Layers"].as_array().into_iter().flatten();
+        layers.filter_map(|layer| layer.as_str()?.parse().ok())
+    }
+
+    /// Docker deletes an image with its last tag, so only an image with a tag may get a temporary one.
+    pub fn has_own_tag(&self) -> bool {
+        self.repo_tags.iter().flatten().any(|it| !it.contains(NAME_PREFIX))
+    }
+
     pub fn was_pulled(&self) -> bool {
-        self.identity.get("Build").is_none()
-            && self.repo_digests.iter().flatten().any(|it| !it.starts_with("localhost/"))
+        let is_registry =
+            |name: &String| !name.starts_with("localhost/") && !name.contains(NAME_PREFIX);
+        self.identity.get("Build").is_none() && self.repo_digests.iter().flatten().any(is_registry)
+    }
+
+    /// Whether it is certainly in containerd's store, which keeps the blobs as they were pulled or built.
+    pub fn has_descriptor(&self) -> bool {
+        self.descriptor.is_some()
     }
 
     /// Whether it is in containerd's store, where it may have further platforms. Before Docker 28, only the driver shows that.
     pub fn has_index(&self) -> bool {
-        self.descriptor.is_some() || self.graph_driver["Data"].is_null()
+        self.has_descriptor() || self.graph_driver["Data"].is_null()
     }
 }

@@ -3,12 +3,15 @@
 //! | file | job |
 //! |---|---|
 //! | `engine.rs`, `archive.rs` | get an image from Docker or Podman; read its archive |
+//! | `receive.rs`, `endpoint.rs` | get only its missing layers, by a push of the engine |
 //! | `push.rs` | decide which layers travel, and write the manifest |
 //! | `upload.rs` | send one blob, and continue after a failure |
 
 mod archive;
+mod endpoint;
 pub mod engine;
 pub mod push;
+mod receive;
 pub mod upload;
 
 use super::app::status::age;

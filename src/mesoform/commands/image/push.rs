@@ -1,5 +1,6 @@
-use super::archive::{Archive, ArchivedImage, Variant};
+use super::archive::{Archive, ArchivedImage, Layer, NotExported, Variant};
 use super::engine::{self, LocalImage};
+use super::receive::receive;
 use super::upload::{self, Blob, keep, size};
 use crate::commands::session::Session;
 use crate::render::count;
@@ -16,6 +17,7 @@ use mesoform_oci::{
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
+use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::OnceCell;
 
 /// Further layers are compressed while one travels.
@@ -27,6 +29,8 @@ pub struct Pusher<'a> {
     /// Those of the agents.
     architectures: BTreeSet<String>,
     allows_any_architecture: bool,
+    /// The engine does not reach this machine's loopback.
+    is_engine_remote: AtomicBool,
 }
 
 /// An image of the local engine.
@@ -34,8 +38,10 @@ pub struct Found {
     name: String,
     tag: Tag,
     image: LocalImage,
-    /// Only the archive tells all platforms and their ids.
+    /// Only an export tells all platforms and their ids.
     archive: OnceCell<Archive>,
+    /// What the engine has pushed instead, if it could.
+    received: OnceCell<Option<ArchivedImage>>,
 }
 
 impl Found {
@@ -68,13 +74,25 @@ impl<'a> Pusher<'a> {
             tokio::try_join!(session.client.ask(images), session.client.ask(agents))?;
         let machines = agents.page.items.iter().filter_map(|agent| agent.attributes.get("arch"));
         let architectures = machines.map(|machine| architecture_of(machine).to_owned()).collect();
-        Ok(Self { session, stored: images.images, architectures, allows_any_architecture })
+        Ok(Self {
+            session,
+            stored: images.images,
+            architectures,
+            allows_any_architecture,
+            is_engine_remote: AtomicBool::new(false),
+        })
     }
 
     pub async fn find(&self, name: &str) -> anyhow::Result<Option<Found>> {
         let tag = parse(name)?;
         let Some(image) = engine::find(name).await? else { return Ok(None) };
-        Ok(Some(Found { name: name.to_owned(), tag, image, archive: OnceCell::new() }))
+        Ok(Some(Found {
+            name: name.to_owned(),
+            tag,
+            image,
+            archive: OnceCell::new(),
+            received: OnceCell::new(),
+        }))
     }
 
     pub fn has_tag(&self, name: &str) -> bool {
@@ -119,8 +137,13 @@ impl<'a> Pusher<'a> {
             // With containerd's store, `inspect` shows only the platform of this machine.
             let may_have_others =
                 found.image.has_index() && self.architectures.iter().any(|it| it != own);
-            let all =
-                if may_have_others { found.saved().await?.architectures() } else { vec![own] };
+            let all = if !may_have_others {
+                vec![own]
+            } else if is_check {
+                found.saved().await?.architectures()
+            } else {
+                self.export(found).await?.architectures()
+            };
             self.check_architectures(&found.name, &all)?;
         }
         let mut pinned = BTreeMap::new();
@@ -157,7 +180,43 @@ impl<'a> Pusher<'a> {
         if let Some(pinned) = self.keep_if_stored(tag, &[&image.id]).await? {
             return Ok(pinned);
         }
-        self.push_image(tag, found.saved().await?).await
+        match self.push_image(tag, self.export(found).await?).await {
+            Err(error) if error.is::<NotExported>() => {
+                self.push_image(tag, found.saved().await?).await
+            }
+            result => result,
+        }
+    }
+
+    /// Without the layers that the cluster has, if the engine can push to this machine. Sends nothing.
+    async fn export<'f>(&self, found: &'f Found) -> anyhow::Result<&'f ArchivedImage> {
+        match found.received.get_or_init(|| self.try_receive(&found.image)).await {
+            Some(image) => Ok(image),
+            None => found.saved().await,
+        }
+    }
+
+    /// Reports no error, since a lasting cause also stops the archive's way, with a better message.
+    async fn try_receive(&self, image: &LocalImage) -> Option<ArchivedImage> {
+        // On other systems, engines run in virtual machines.
+        if !cfg!(target_os = "linux")
+            || self.is_engine_remote.load(Ordering::Relaxed)
+            || !image.has_own_tag()
+        {
+            return None;
+        }
+        let stored: BTreeMap<Digest, Descriptor> = self.session.client.get(LAYERS).await.ok()?;
+        // The archive is quicker if all layers travel. Only a built image gains from a push then: Docker learns the
+        // digests by which it asks for the layers next time.
+        if image.was_pulled() && !image.diff_ids().any(|it| stored.contains_key(&it)) {
+            return None;
+        }
+        let received = receive(image, &stored)
+            .await
+            .inspect_err(|error| tracing::debug!("saving the image instead: {error:#}"))
+            .ok()?;
+        self.is_engine_remote.store(received.is_none(), Ordering::Relaxed);
+        received
     }
 
     /// Like [`Self::push`], without sending.
@@ -311,9 +370,9 @@ impl<'a> Pusher<'a> {
             }
         }
         let total = missing.len();
-        let prepare = |(diff_id, entry): (Digest, super::archive::Entry)| {
+        let prepare = |(diff_id, entry): (Digest, Layer)| {
             tokio::task::spawn_blocking(move || {
-                entry.to_layer(diff_id).map(|layer| (diff_id, layer))
+                entry.to_blob(diff_id).map(|layer| (diff_id, layer))
             })
         };
         let mut prepared = stream::iter(missing).map(prepare).buffered(PREPARED_LAYERS).enumerate();

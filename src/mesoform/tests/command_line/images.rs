@@ -1,5 +1,8 @@
 //! `mesoform image` with archives in the layouts of Docker and of the OCI.
 
+#[cfg(target_os = "linux")]
+mod engine_push;
+
 use crate::kit::REFUSED;
 use crate::local_cluster::Cluster;
 use crate::releases::await_text;
