@@ -100,7 +100,10 @@ mod tests {
         for (name, address) in machines {
             let offered: Plan =
                 serde_json::from_str(&offers.for_machine(name, address).unwrap().plan).unwrap();
-            assert_eq!(offered, after.host(after.spec.host(name).unwrap(), &binary).unwrap());
+            let host = after.spec.host(name).unwrap();
+            assert_eq!(offered, after.host(host, &binary).unwrap());
+            let is_marked = host.attributes.iter().any(|it| it.name == "mesoform_joined");
+            assert_eq!(is_marked, name != "a1");
         }
         assert!(offers.for_machine("m1", "10.0.0.1".parse().unwrap()).is_err());
     }

@@ -25,7 +25,7 @@ pub(super) fn spec(
         hostname: host.name().to_owned(),
         address: address(host, spec_errors),
         slot,
-        attributes: attributes(host, spec_errors),
+        attributes: super::joining::with_mark(host, attributes(host, spec_errors)),
         resources: resources(host, spec_errors),
         arch: arch(host, spec_errors),
         package_manager: engine::package_manager(host, spec_errors),

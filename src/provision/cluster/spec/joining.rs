@@ -8,6 +8,7 @@ use mesoform_endpoints::routes::parse_network;
 use mesoform_identity::placeholder_for;
 use mesoform_inventory::{Host, Inventory, JOINED_GROUP};
 use mesoform_plan::has_placeholder;
+use mesoform_settings::Attribute;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -72,6 +73,15 @@ pub fn joined_agent_lines(
 
 pub(super) fn has_joined(host: &Host) -> bool {
     host.in_group(JOINED_GROUP)
+}
+
+/// Adds the attribute by which the scheduler keeps new volumes off a machine that its group may delete.
+pub(super) fn with_mark(host: &Host, mut attributes: Vec<Attribute>) -> Vec<Attribute> {
+    if has_joined(host) {
+        attributes.retain(|attribute| attribute.name != JOINED_GROUP);
+        attributes.push(Attribute { name: JOINED_GROUP.to_owned(), value: "true".to_owned() });
+    }
+    attributes
 }
 
 impl UnlistedAgents {

@@ -176,7 +176,7 @@ impl<'a> FitEstimate<'a> {
             if placed.count == app.instances as usize || self.placements_left == 0 {
                 return;
             }
-            if agent.mismatch(app, &rules, placed).is_none()
+            if agent.mismatch_for_new(app, &rules, placed).is_none()
                 && let Some(ports) = agent.reserve(app, &mut self.random)
             {
                 let id = InstanceId::new(&app.id, self.random.uuid());
@@ -189,7 +189,7 @@ impl<'a> FitEstimate<'a> {
     fn explain(&self, app: &AppDefinition, placed: &Placed) -> String {
         let (rules, mut rejections) = (PlacementRules::of(app), Rejections::default());
         for agent in self.agents.values() {
-            if let Some(mismatch) = agent.mismatch(app, &rules, placed) {
+            if let Some(mismatch) = agent.mismatch_for_new(app, &rules, placed) {
                 rejections.add(app, &agent.offer, mismatch);
             }
         }

@@ -32,7 +32,13 @@ impl Misfit {
         for agent in agents.filter(|it| !state.drained.contains_key(it.host.as_str())) {
             let resources = agent.total.as_ref().unwrap_or(&agent.resources).clone();
             let empty = OfferPlan::new(Offer { resources, ..agent.clone() });
-            let mismatch = empty.mismatch(app, &rules, &Default::default())?;
+            let has_volumes = app.is_resident()
+                && state.with_reservation_of(&app.id).any(|it| it.agent_id == agent.agent_id);
+            let mismatch = if has_volumes {
+                empty.mismatch(app, &rules, &Default::default())
+            } else {
+                empty.mismatch_for_new(app, &rules, &Default::default())
+            }?;
             if mismatch >= InsufficientCpus && agent.total.is_none() {
                 return None;
             }

@@ -10,6 +10,8 @@ use crate::model::{AppDefinition, HostPort, milli};
 pub enum OfferMismatch {
     UnfulfilledRole,
     UnfulfilledConstraint,
+    /// The instance needs new volumes, and the agent has joined by itself. Marathon does not have this reason.
+    JoinedAgent,
     /// The agent cannot start this kind of task at the moment. Marathon does not have this reason.
     AgentObstacle,
     /// The app has an image, and the agent has no container engine. Marathon does not have this
@@ -23,9 +25,10 @@ pub enum OfferMismatch {
 
 impl OfferMismatch {
     /// All reasons, in the order of the checks.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::UnfulfilledRole,
         Self::UnfulfilledConstraint,
+        Self::JoinedAgent,
         Self::AgentObstacle,
         Self::NoContainerEngine,
         Self::InsufficientCpus,
@@ -45,6 +48,7 @@ impl OfferMismatch {
         match self {
             Self::UnfulfilledRole => "UnfulfilledRole",
             Self::UnfulfilledConstraint => "UnfulfilledConstraint",
+            Self::JoinedAgent => "JoinedAgent",
             Self::AgentObstacle => "AgentObstacle",
             Self::NoContainerEngine => "NoContainerEngine",
             Self::InsufficientCpus => "InsufficientCpus",
@@ -71,6 +75,18 @@ impl OfferPlan {
             return Some(OfferMismatch::UnfulfilledConstraint);
         }
         self.shortage(app)
+    }
+
+    /// Like [`Self::mismatch`], for an instance that has no volumes on this agent yet.
+    pub fn mismatch_for_new(
+        &self,
+        app: &AppDefinition,
+        rules: &PlacementRules<'_>,
+        placed: &Placed,
+    ) -> Option<OfferMismatch> {
+        let is_refused = app.is_resident() && !self.offer.takes_new_volumes(&app.constraints);
+        let refusal = is_refused.then_some(OfferMismatch::JoinedAgent);
+        self.mismatch(app, rules, placed).into_iter().chain(refusal).min()
     }
 
     /// The resource that the offer lacks for one more instance of `app`.

@@ -1,7 +1,10 @@
-use crate::model::{AppDefinition, Network};
+use crate::model::{AppDefinition, Constraint, Network, Operator};
 use mesoform_mesos::{RangeSet, Resources, obstacle};
 use mesoform_subnets::{ENGINE_NETWORK, WORKS_ATTRIBUTE};
 use std::collections::BTreeMap;
+
+/// The attribute of agents that have joined with the lasting token, and are not in the inventory.
+pub(super) const JOINED: &str = "mesoform_joined";
 
 /// The free resources of an agent.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -84,6 +87,19 @@ impl Offer {
         let is_affected = || app.needs_image() && !(self.runs_images() && is_spared());
         let for_containers = || self.field(obstacle::CONTAINERS).filter(|_| is_affected());
         self.field(obstacle::ALL_TASKS).or_else(for_containers)
+    }
+
+    /// Whether new volumes of an app with these constraints may be created here. An autoscaling group deletes its machines
+    /// with their data, so the app must ask for such an agent by its attribute or its name.
+    pub fn takes_new_volumes(&self, constraints: &[Constraint]) -> bool {
+        let asks = |constraint: &Constraint| match constraint.field.as_str() {
+            "hostname" | "@hostname" => {
+                matches!(constraint.operator, Operator::Is | Operator::Like | Operator::Cluster)
+                    && constraint.value.is_some()
+            }
+            field => field == JOINED,
+        };
+        self.field(JOINED).is_none() || constraints.iter().any(asks)
     }
 
     /// Whether the agent runs container images: its attribute `containerizers` lists `docker`.

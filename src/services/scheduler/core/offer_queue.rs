@@ -84,7 +84,7 @@ impl OfferQueue {
             } else if !rules.has_room_in_groups(&plan.offer, placed) {
                 self.set_aside.push((rank, class));
                 continue;
-            } else if !plan.is_full() && plan.mismatch(app, rules, placed).is_none() {
+            } else if !plan.is_full() && plan.mismatch_for_new(app, rules, placed).is_none() {
                 self.open.push((rank, class));
                 return plans.get_mut(rank.index.0);
             }

@@ -122,7 +122,7 @@ impl Core {
         }
         let offers = Arc::make_mut(&mut pending.offers);
         for (offer_plan, before) in offer_plans.iter().zip(launches_before) {
-            let mismatch = offer_plan.mismatch(&app, &rules, &placed);
+            let mismatch = offer_plan.mismatch_for_new(&app, &rules, &placed);
             if let Some(mismatch) = mismatch {
                 offers.agents.add(&app, &offer_plan.offer, mismatch);
             }

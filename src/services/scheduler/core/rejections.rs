@@ -1,6 +1,7 @@
 //! Says in words why agents cannot run another instance of an app.
 
 use super::mismatch::host_ports;
+use super::offer::JOINED;
 use super::offer_plan::fixed_ports;
 use super::{Offer, OfferMismatch, decimal};
 use crate::model::{AppDefinition, Timestamp};
@@ -119,6 +120,10 @@ fn clause(app: &AppDefinition, count: usize, closest: &Rejection) -> String {
             let plural = if texts.len() == 1 { "" } else { "s" };
             format!("{agents} {does} not meet the constraint{plural} {}", texts.join(", "))
         }
+        OfferMismatch::JoinedAgent => format!(
+            "{agents} {have} joined with lasting user data, and may be deleted with all volumes \
+             (the constraint {JOINED}:IS:true accepts that)"
+        ),
         OfferMismatch::AgentObstacle => format!("{agents} cannot start the app ({detail})"),
         OfferMismatch::NoContainerEngine => format!("{agents} {have} no Docker or Podman"),
         OfferMismatch::InsufficientCpus => shortage("CPUs", app.cpus, ""),

@@ -7,7 +7,7 @@ use crate::core::placed::Placed;
 use crate::core::placing::new_instance;
 use crate::core::random::Random;
 use crate::core::rejections::Rejections;
-use crate::core::{Offer, State};
+use crate::core::{Offer, OfferMismatch, State};
 use crate::model::{AppDefinition, AppId, Instance, InstanceId};
 use mesoform_mesos::Resources;
 use std::cmp::Reverse;
@@ -45,6 +45,15 @@ pub struct Claimant<'a> {
     pub placed: Placed,
     /// For an instance with volumes: the id of its agent, and what it has reserved there.
     pub home: Option<(String, Resources)>,
+}
+
+impl Claimant<'_> {
+    fn mismatch(&self, room: &OfferPlan, rules: &PlacementRules<'_>) -> Option<OfferMismatch> {
+        match self.home {
+            Some(_) => room.mismatch(self.app, rules, &self.placed),
+            None => room.mismatch_for_new(self.app, rules, &self.placed),
+        }
+    }
 }
 
 /// How many instances an app has above its minimum.
@@ -118,7 +127,7 @@ impl<'a> Plan<'a> {
         let home = claimant.home.as_ref().map(|(id, _)| id);
         for (_, agent) in self.agents.iter().filter(|(id, _)| home.is_none_or(|home| home == *id)) {
             let room = self.after(agent, &[], claimant);
-            if let Some(mismatch) = room.mismatch(app, &rules, &claimant.placed) {
+            if let Some(mismatch) = claimant.mismatch(&room, &rules) {
                 rejections.add(app, &room.offer, mismatch);
             }
         }
@@ -195,9 +204,7 @@ impl<'a> Plan<'a> {
             return None;
         }
         let suffice = |victims: &[Candidate]| {
-            self.after(agent, victims, claimant)
-                .mismatch(claimant.app, rules, &claimant.placed)
-                .is_none()
+            claimant.mismatch(&self.after(agent, victims, claimant), rules).is_none()
         };
         let is_eligible = |candidate: &&Candidate| match claimant.takes {
             Takes::Nothing => false,

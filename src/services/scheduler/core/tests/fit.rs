@@ -7,7 +7,7 @@ use insta::assert_snapshot;
 use serde_json::{Value, json};
 
 /// The estimate for each of these apps. An agent has 4 cores, and an instance needs one by default.
-fn estimate(simulation: &mut Simulation, apps: &[Value]) -> String {
+pub(super) fn estimate(simulation: &mut Simulation, apps: &[Value]) -> String {
     let definition = |app: &Value| {
         let defaults = AppDefinition::with_defaults(id(app["id"].as_str().unwrap()));
         update(app).apply_to(defaults).unwrap()

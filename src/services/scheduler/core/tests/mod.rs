@@ -18,6 +18,7 @@ mod job_changes;
 mod job_problems;
 mod job_year;
 mod jobs;
+mod joined_agents;
 mod keeping;
 mod launching;
 mod misfits;

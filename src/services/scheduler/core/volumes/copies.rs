@@ -5,7 +5,8 @@ use crate::core::constraints::PlacementRules;
 use crate::core::offer_plan::OfferPlan;
 use crate::core::placed::Placed;
 use crate::core::placing::new_instance;
-use crate::core::{Core, Now, OfferStats, Output, State};
+use crate::core::rejections::Rejections;
+use crate::core::{Core, Now, Offer, OfferMismatch, Output, State};
 use crate::model::{
     AppDefinition, AppId, Claim, Goal, Instance, InstanceId, LocalVolume, Reservation,
 };
@@ -156,12 +157,8 @@ impl Core {
             return Ok(Default::default());
         };
         let check = |app: &AppDefinition, placed: &Placed| {
-            let Some(mismatch) = trial.mismatch(app, &PlacementRules::of(app), placed) else {
-                return Ok(());
-            };
-            let mut offers = OfferStats::default();
-            offers.agents.add(app, &plan.offer, mismatch);
-            Err(offers.agents.explain_agent(app, &plan.offer.agent_id).unwrap_or_default())
+            let mismatch = trial.mismatch(app, &PlacementRules::of(app), placed);
+            mismatch.map_or(Ok(()), |mismatch| Err(explain(app, &plan.offer, mismatch)))
         };
         if let Destination::Scratch { runs_app } = destination {
             // The data must not leave the hosts that the constraints allow, nor its task take the memory of others.
@@ -200,6 +197,14 @@ impl Core {
         destination: &Destination,
         now: Now,
     ) -> Result<Instance, String> {
+        if let Destination::AnyExcept(_) = destination {
+            let app = self.state.definition_with_volumes(&source.app);
+            let app =
+                app.unwrap_or_else(|| Arc::new(AppDefinition::with_defaults(source.app.clone())));
+            if !plan.offer.takes_new_volumes(&app.constraints) {
+                return Err(explain(&app, &plan.offer, OfferMismatch::JoinedAgent));
+            }
+        }
         let (mut needed, ports) = self.room_for_task(plan, source, destination)?;
         let id = source.id.of_copy(self.random.uuid());
         // The agent judges by the real sizes. Only a copy that stays on another host needs room for the declared ones.
@@ -250,4 +255,10 @@ impl Core {
         ]);
         Ok(copy)
     }
+}
+
+fn explain(app: &AppDefinition, offer: &Offer, mismatch: OfferMismatch) -> String {
+    let mut rejections = Rejections::default();
+    rejections.add(app, offer, mismatch);
+    rejections.explain_agent(app, &offer.agent_id).unwrap_or_default()
 }

@@ -23,6 +23,7 @@ const MAX_ENDED_TASKS = 20;
 const REQUIREMENTS = {
   UnfulfilledRole: "Has an accepted role",
   UnfulfilledConstraint: "Meets the constraints",
+  JoinedAgent: "May get new volumes",
   AgentObstacle: "Can start tasks",
   NoContainerEngine: "Can run the image",
   InsufficientCpus: "Has enough CPUs",
