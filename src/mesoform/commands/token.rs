@@ -5,7 +5,7 @@ use crate::render::{self, Table, one_line};
 use jiff::Timestamp;
 use mesoform_api::Route as _;
 use mesoform_api::routes::{CreateToken, ListTokens, RevokeToken};
-use mesoform_api::tokens::{Access, NewToken, TokenInfo};
+use mesoform_api::tokens::{Access, JOIN_TOKEN, NewToken, TokenInfo};
 use serde_json::json;
 
 /// `mesoform token`.
@@ -42,7 +42,14 @@ pub async fn run(action: TokenAction) -> anyhow::Result<Exit> {
         }
         TokenAction::Revoke { name, .. } => {
             let revoked = client.ask(RevokeToken.at(&[&name])).await?;
-            (vec![json!(revoked)], format!("revoked the token {}\n", one_line(&revoked.name)))
+            let mut text = format!("revoked the token {}\n", one_line(&revoked.name));
+            if revoked.name == JOIN_TOKEN {
+                text += &format!(
+                    "its agents stay; new machines need new user data: `mesoform render --cloud-config --lasting{}`\n",
+                    client.options()
+                );
+            }
+            (vec![json!(revoked)], text)
         }
     };
     match wants_json {

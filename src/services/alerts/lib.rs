@@ -9,6 +9,7 @@ mod message;
 mod notifier;
 mod outages;
 mod receiver;
+mod refused_machines;
 mod relay;
 mod stored;
 #[cfg(test)]
@@ -19,4 +20,5 @@ pub use history::History;
 pub use notifier::{Notifier, Observation};
 pub use outages::{Boot, OutageWatch, Outages, Past};
 pub use receiver::Receiver;
+pub use refused_machines::{JoinRefusal, RefusedMachines};
 pub use relay::{RELAY_PATH, RelayRequest, Sender};

@@ -5,6 +5,7 @@ use super::{Health, HealthProblem, Views};
 use crate::report::{HostReport, Reports, View};
 use crate::{ClusterSpec, Service};
 use mesoform_api::monitoring::{Kind, Problem};
+use mesoform_api::tokens::JOIN_TOKEN;
 use mesoform_problems::{explains, judge, rules};
 
 impl Health {
@@ -15,7 +16,11 @@ impl Health {
         // SSH may still reach a host that cannot connect to the others.
         let is_lost = |host: &str| {
             let report = reports.get(host).and_then(|report| report.as_ref().ok());
+            // Commands leave out a joined agent whose machine is gone. The leader reports it if it has volumes.
+            let is_left_out =
+                !spec.options.joining.networks.is_empty() && spec.host(host).is_none();
             views.unreachable.contains(&host)
+                || is_left_out
                 || report.is_some_and(|report| !report.failed_connections.is_empty())
         };
         let mut findings = of_leader(spec, views, is_lost);
@@ -102,6 +107,7 @@ fn of_leader(spec: &ClusterSpec, views: &Views, is_lost: impl Fn(&str) -> bool) 
     let all = views.leading_scheduler().into_iter().flat_map(|leader| &leader.problems);
     let counted = |problem: Problem| match problem.kind {
         Kind::Outage | Kind::Responses => Some(problem),
+        Kind::Agent if problem.subject == JOIN_TOKEN => Some(problem),
         // It has never changed the exit code of `status`.
         Kind::Receiver => Some(problem.into_warning()),
         Kind::Host | Kind::Memory => is_lost(problem.host.as_deref()?).then_some(problem),

@@ -125,11 +125,15 @@ async fn list(
         return Ok(Json(JoinedAgentList::default()));
     }
     let mut facts = facts::collect(&joined.gateway).await?;
+    let mut agents = members.unlisted(&facts, Timestamp::now());
     if query.probe {
-        let agents = members.unlisted(&facts, Timestamp::now());
-        facts::probe(&mut facts, agents.into_iter().map(|agent| agent.host).collect()).await;
+        facts::probe(&mut facts, agents.iter().map(|agent| agent.host.clone()).collect()).await;
+        // Commands fail without an expected agent, and volumes do not keep a group from deleting a machine.
+        for agent in &mut agents {
+            agent.is_expected = facts.connected.contains_key(&agent.host);
+        }
     }
-    Ok(Json(JoinedAgentList { agents: members.unlisted(&facts, Timestamp::now()) }))
+    Ok(Json(JoinedAgentList { agents }))
 }
 
 async fn add(

@@ -15,6 +15,7 @@ use mesoform_alerts::{History, Receiver, RelayRequest, Sender};
 use mesoform_api::agents::AgentState;
 use mesoform_api::monitoring::{Kind, PastEventList, Problem, ProblemList};
 use mesoform_api::routes::{ListPastEvents, ListProblems, TestReceivers};
+use mesoform_api::tokens::JOIN_TOKEN;
 use mesoform_gateway::Gateway;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -73,7 +74,9 @@ impl Monitoring {
         let list = self.problems.borrow();
         let all = list.problems.iter().chain(&list.warnings).map(|current| &current.problem);
         let kinds = [Kind::Outage, Kind::Host, Kind::Memory, Kind::Receiver, Kind::Responses];
-        all.filter(|problem| kinds.contains(&problem.kind)).cloned().collect()
+        let is_unknown =
+            |problem: &&Problem| kinds.contains(&problem.kind) || problem.subject == JOIN_TOKEN;
+        all.filter(is_unknown).cloned().collect()
     }
 
     /// Calls a receiver for the leader, which cannot reach it. `view` is this scheduler's copy of the records.

@@ -12,11 +12,11 @@ use crate::feed::EndpointFeed;
 use crate::model::{AppId, Timestamp};
 use checker::{Checker, Known};
 use facts::Facts;
-use mesoform_alerts::{Notifier, Observation, Outages, Past};
+use mesoform_alerts::{Notifier, Observation, Outages, Past, RefusedMachines};
 use mesoform_api::Route as _;
 use mesoform_api::agents::JoinedAgentList;
 use mesoform_api::images::ContentUsage;
-use mesoform_api::monitoring::PastEvent;
+use mesoform_api::monitoring::{PastEvent, Problem};
 use mesoform_api::routes::ListJoinedAgents;
 use mesoform_problems::name_cluster;
 use mesoform_settings::SchedulerSettings;
@@ -87,10 +87,18 @@ impl Monitor {
         let root = mesoform_identity::inspect_ca_file(&self.settings.pki.ca).ok();
         let (root_ends, mut checker) =
             (root.map(|ca| ca.not_after.into()), Checker::new(notifier.open(), Timestamp::now()));
+        let mut refused = RefusedMachines::default();
         loop {
             let began = Instant::now();
             SafeguardsFile(self.settings.safeguards_file()).store(handle).await;
-            let facts = self.facts(handle, leading_since.elapsed() > SEARCH_TIME, root_ends).await;
+            let (facts, read) = tokio::join!(
+                self.facts(handle, leading_since.elapsed() > SEARCH_TIME, root_ends),
+                timeout(INTERVAL, RefusedMachines::read(&shared.history.0))
+            );
+            if let Ok(Ok(read)) = read {
+                refused = read;
+            }
+            let of_joining = refused.problem(facts.now);
             adopt_containers(handle, &facts).await;
             let state = &facts.view.state;
             let objects = facts.agents.len() + state.apps.len() + state.jobs.all().count();
@@ -103,6 +111,7 @@ impl Monitor {
             let check = move || {
                 let observation = observe(
                     &facts,
+                    of_joining,
                     &monitoring,
                     &backups,
                     &mut notifier,
@@ -214,6 +223,7 @@ async fn adopt_containers(handle: &LeaderHandle, facts: &Facts) {
 /// Reads files, and takes a while in a large cluster.
 fn observe(
     facts: &Facts,
+    of_joining: Option<Problem>,
     shared: &Monitoring,
     backups: &Backups,
     notifier: &mut Notifier,
@@ -222,6 +232,7 @@ fn observe(
 ) -> Observation {
     let (mut receivers, mut findings) = shared.receivers(&facts.view);
     findings.extend(notifier.findings());
+    findings.extend(of_joining);
     if facts.view.state.is_rehearsal() {
         // The heartbeats of a copy would hide the failure of the original.
         receivers.clear();
