@@ -10,7 +10,7 @@ use futures::StreamExt as _;
 use mesoform_api::Route as _;
 use mesoform_api::agents::JoinedAgent;
 use mesoform_api::routes::ListJoinedAgents;
-use mesoform_cluster::{ClusterSpec, HostSpec, NewHost, RunObserver, resolve};
+use mesoform_cluster::{ClusterSpec, HostSpec, NewHost, Rotation, RunObserver, resolve};
 use mesoform_identity::Root;
 use mesoform_plan::paths::{BINARY_LINK, JOIN_FILE};
 use mesoform_transport::{Auth, Connection};
@@ -41,7 +41,7 @@ pub async fn scope(
     add(builder, options).await?.select(options, observer)
 }
 
-/// Adds the agents that are connected or have volumes, and the others if their hosts still run mesoform.
+/// Adds the agents that are connected, and the others if their hosts still run mesoform.
 pub async fn add(builder: SpecBuilder, options: &InventoryOptions) -> anyhow::Result<SpecBuilder> {
     let mut builder = builder.with_joining_placeholders();
     // The command reports the mistakes of the inventory later.
@@ -76,8 +76,11 @@ pub async fn add(builder: SpecBuilder, options: &InventoryOptions) -> anyhow::Re
             futures::stream::iter(checks).buffered(options.forks.into()).collect().await;
         builder.joined_agents = found.into_iter().flatten().collect();
     }
-    // While no agent answers, the operator's own network may be down.
-    if !builder.joined_agents.is_empty() || copy.ca != ca {
+    // While no agent answers, the operator's own network may be down. An unfinished rotation has the new CA already, but may
+    // still expel agents.
+    if (!builder.joined_agents.is_empty() || copy.ca != ca)
+        && !Rotation::is_unfinished(&spec.state_dir)
+    {
         write_copy(&spec.state_dir, &copy, &Copy { ca, agents: builder.joined_agents.clone() });
     }
     Ok(builder)
@@ -89,7 +92,7 @@ pub fn remembered(folder: &Path) -> Vec<JoinedAgent> {
     if fingerprint(folder).is_some_and(|ca| ca == copy.ca) { copy.agents } else { Vec::new() }
 }
 
-async fn ask_masters(options: &InventoryOptions) -> Option<Vec<JoinedAgent>> {
+pub async fn ask_masters(options: &InventoryOptions) -> Option<Vec<JoinedAgent>> {
     let client = ApiClient::new(&options.api(OutputOptions::DEFAULT)).await.ok()?;
     Some(
         timeout(LIST_TIMEOUT, client.ask(ListJoinedAgents.call().with("probe", true)))

@@ -4,6 +4,7 @@
 use super::api::ApiClient;
 use super::confirm::{Confirmation, confirm};
 use super::find_cluster::{announce_change_of, note};
+use super::joined_agents;
 use super::risks::Consent;
 use super::run::{OperatorDirUse, RunSettings, finish};
 use super::session::print_warning;
@@ -21,10 +22,9 @@ use mesoform_api::routes::{
 };
 use mesoform_api::tokens::{Access, JOIN_TOKEN, TokenInfo};
 use mesoform_cluster::HealthProblem;
-use mesoform_cluster::{
-    ClusterSpec, HostSpec, OperatorDir, Rotation, RotationStage, RunSummary, up,
-};
+use mesoform_cluster::{ClusterSpec, OperatorDir, Rotation, RotationStage, RunSummary, up};
 use serde_json::json;
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 const REMOVE_SSH_KEY: &str = "First remove the lost SSH key from authorized_keys on all hosts and at your provider, and end its sessions. With root on a host, its owner could get the new keys, too.";
@@ -41,12 +41,12 @@ pub async fn run(args: RotateArgs) -> anyhow::Result<Exit> {
         )
     );
     let mut scope =
-        crate::commands::joined_agents::scope(&args.hosts, &*render::plain_observer(args.output))
-            .await?;
+        joined_agents::scope(&args.hosts, &*render::plain_observer(args.output)).await?;
+    let mut joined = joined_addresses(&args, &scope.spec).await;
     // A thief of the lasting token could answer the login, and would then get the new keys.
-    let is_expelled = |host: &mut HostSpec| host.has_joined && args.without.contains(&host.name);
     let expelled =
-        Vec::from_iter(scope.spec.hosts.extract_if(.., is_expelled).map(|host| host.name));
+        Vec::from_iter(args.without.iter().filter(|host| joined.remove(*host).is_some()));
+    scope.spec.hosts.retain(|host| !expelled.contains(&&host.name));
     let (spec, dir) = (&scope.spec, &scope.spec.state_dir);
     announce_change_of(spec);
     ensure!(
@@ -58,9 +58,12 @@ pub async fn run(args: RotateArgs) -> anyhow::Result<Exit> {
     // Runs lock the cluster's own folder.
     let _lock = mesoform_identity::lock_folder(mesoform_files::folder_of(dir))?;
     let steps = Steps { args: &args, scope: &scope, consent: Consent::new(&args.risks, args.yes) };
-    let mut rotation = match Rotation::unfinished(dir)? {
-        Some(rotation) => rotation,
-        None => steps.begin().await?,
+    let (mut rotation, mut revoked) = match Rotation::unfinished(dir)? {
+        Some(rotation) => {
+            describe_joined(&joined).iter().for_each(|line| note(line));
+            (rotation, Vec::new())
+        }
+        None => steps.begin(&joined).await?,
     };
     for host in &expelled {
         let client = steps.client().await?;
@@ -68,11 +71,12 @@ pub async fn run(args: RotateArgs) -> anyhow::Result<Exit> {
         // It gets no further tasks, and its loss sends no alert. This fails if the agent is gone already.
         let _ = client.ask(Drain.at(&[host])).await;
     }
-    let (summary, revoked) = tokio::select! {
+    let (summary, revoked_last) = tokio::select! {
         biased;
         _ = tokio::signal::ctrl_c() => return Err(CommandError::Interrupted(format!("interrupted; {UNFINISHED}")).into()),
         result = steps.complete(&mut rotation) => result.context(UNFINISHED)?,
     };
+    revoked.extend(revoked_last);
     for host in &expelled {
         let client = steps.client().await.context(UNFINISHED)?;
         if client.ask(ForgetHost.at(&[host])).await.is_ok() {
@@ -99,6 +103,28 @@ pub async fn run(args: RotateArgs) -> anyhow::Result<Exit> {
     finish(args.output, &summary, &object, &text)
 }
 
+/// The agents that have joined with the lasting token. Those that do not answer get the new keys from a later `up`.
+async fn joined_addresses(args: &RotateArgs, spec: &ClusterSpec) -> BTreeMap<String, String> {
+    let reached = spec.hosts.iter().filter(|host| host.has_joined);
+    let mut all = BTreeMap::from_iter(reached.map(|it| (it.name.clone(), it.address.clone())));
+    if !spec.options.joining.networks.is_empty() {
+        let listed = joined_agents::ask_masters(&args.hosts).await.into_iter().flatten();
+        let absent = listed.filter(|agent| spec.host(&agent.host).is_none());
+        all.extend(absent.map(|agent| (agent.host, agent.address.to_string())));
+    }
+    all
+}
+
+fn describe_joined(joined: &BTreeMap<String, String>) -> Option<String> {
+    let all = Vec::from_iter(joined.iter().map(|(host, address)| format!("{host} ({address})")));
+    (!all.is_empty()).then(|| {
+        format!(
+            "These agents have joined with the token {JOIN_TOKEN}, and get new keys unless --without names them: {}.",
+            one_line(&all.join(", "))
+        )
+    })
+}
+
 struct Steps<'a> {
     args: &'a RotateArgs,
     scope: &'a Scope,
@@ -115,7 +141,11 @@ impl Steps<'_> {
         split_tokens(&self.client().await?, &self.args.keep_token).await
     }
 
-    async fn begin(&self) -> anyhow::Result<Rotation> {
+    /// Also revokes and returns the lasting token, so that no machine joins while the rotation is stopped.
+    async fn begin(
+        &self,
+        joined: &BTreeMap<String, String>,
+    ) -> anyhow::Result<(Rotation, Vec<TokenInfo>)> {
         let (spec, (kept, revoked)) = (&self.scope.spec, self.tokens().await?);
         let mut lines = vec![
             REMOVE_SSH_KEY.to_owned(),
@@ -127,14 +157,7 @@ impl Steps<'_> {
                 list(&kept)
             ),
         ];
-        let joined = spec.hosts.iter().filter(|host| host.has_joined);
-        let joined = Vec::from_iter(joined.map(|host| format!("{} ({})", host.name, host.address)));
-        if !joined.is_empty() {
-            lines.push(format!(
-                "These agents have joined with the token {JOIN_TOKEN}, and get new keys unless --without names them: {}.",
-                joined.join(", ")
-            ));
-        }
+        lines.extend(describe_joined(joined));
         if self.args.yes {
             lines.iter().for_each(|line| note(line));
         } else {
@@ -157,7 +180,12 @@ impl Steps<'_> {
         self.consent
             .decide(OpenRisks { risks: of_apps.collect(), safeguards: true }, self.args.output)
             .await?;
-        Ok(Rotation::begin(&OperatorDir::read(&spec.state_dir, &spec.name)?, kept)?)
+        let rotation = Rotation::begin(&OperatorDir::read(&spec.state_dir, &spec.name)?, kept)?;
+        let lasting = Vec::from_iter(revoked.into_iter().filter(|token| token.name == JOIN_TOKEN));
+        for token in &lasting {
+            self.client().await?.ask(RevokeToken.at(&[&token.name])).await?;
+        }
+        Ok((rotation, lasting))
     }
 
     /// Returns the summary of the last run, and the revoked tokens.
