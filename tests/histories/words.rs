@@ -197,6 +197,10 @@ words! {
         Replace = "replace",
         /// `rotate --without`.
         Expel = "expel",
+        /// The same, after a first `rotate` has stopped at that machine.
+        LateExpel = "late-expel",
+        /// Replaces a machine that has a volume, and then wipes the volume.
+        LoseVolume = "lose-volume",
         Revoke = "revoke",
         /// Revokes the token, and renders the user data again.
         NewToken = "new-token",

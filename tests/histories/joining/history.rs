@@ -18,6 +18,8 @@ const MACHINE_EPISODES: &[&[JoinKind]] = {
         &[Delete, HalfJoin, Replace],
         &[Replace],
         &[Expel, Delete],
+        &[LateExpel, Delete],
+        &[LoseVolume],
     ]
 };
 /// The same for the cluster. The steps of machines come in between.
@@ -46,7 +48,10 @@ pub struct Step {
 impl JoinKind {
     fn has_machine(self) -> bool {
         use JoinKind::*;
-        matches!(self, Join | HalfJoin | Drain | Reboot | Delete | Replace | Expel)
+        matches!(
+            self,
+            Join | HalfJoin | Drain | Reboot | Delete | Replace | Expel | LateExpel | LoseVolume
+        )
     }
 }
 
@@ -62,19 +67,22 @@ impl JoinHistory {
 
     fn first_impossible_step(&self) -> Option<Step> {
         use JoinKind::*;
-        // The step with which each machine was created, or expelled.
+        // The step with which each machine was created, drained or expelled.
         let (mut machines, mut has_backup) = ([None; MACHINE_COUNT + 1], false);
         self.0.iter().copied().find(|step| {
             let machine = &mut machines[step.machine.unwrap_or(0)];
             let is_possible = match step.kind {
                 Join | HalfJoin => machine.is_none(),
                 Delete | Replace => machine.is_some(),
-                Drain | Reboot | Expel => matches!(machine, Some(Join | Replace)),
+                Drain | Reboot | Expel | LateExpel => {
+                    matches!(machine, Some(Join | Replace | Drain))
+                }
+                LoseVolume => matches!(machine, Some(Join | Replace)),
                 Restore | DataLoss => has_backup,
                 _ => true,
             };
             match step.kind {
-                Join | HalfJoin | Replace | Expel => *machine = Some(step.kind),
+                Join | HalfJoin | Replace | Drain | Expel | LateExpel => *machine = Some(step.kind),
                 Delete => *machine = None,
                 Backup => has_backup = true,
                 _ => {}

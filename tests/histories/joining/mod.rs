@@ -144,7 +144,7 @@ impl Player<'_> {
         let is_restore = matches!(step.kind, Restore | DataLoss);
         // These steps end instances without a drain.
         let is_fault = is_restore
-            || matches!(step.kind, Delete | Replace | Reboot | Expel)
+            || matches!(step.kind, Delete | Replace | Reboot | Expel | LateExpel | LoseVolume)
                 && state == Some(State::Active);
         let began = Instant::now();
         self.operator.play(step)?;
@@ -159,7 +159,7 @@ impl Player<'_> {
                 .push(Rule::ServedKeepsServing.broken(format!("{failures} requests have failed")));
         }
         // A successor would hide a late alert about a machine, and a restore may send one.
-        if matches!(step.kind, Delete | Expel) || is_restore || is_last {
+        if matches!(step.kind, Delete | Expel | LateExpel) || is_restore || is_last {
             sleep(ALERT_TIME.saturating_sub(ended.elapsed()));
         }
         let mut alerts =
@@ -168,7 +168,9 @@ impl Player<'_> {
         for Alert { kind, cause, cure, .. } in &alerts {
             println!("{:12}[{kind}] {cause}; {cure}", "");
         }
-        // A restore may be reported, but the machines of the group are never a problem.
+        let latecomer = format!("{} cannot join", self.operator.latecomer.host.address());
+        alerts.retain(|alert| !alert.says_one_of(&[&latecomer]) && step.kind != LoseVolume);
+        // A restore may be reported, but a machine of the group without volumes is never a problem.
         if alerts.iter().any(|alert| !is_restore || alert.says_one_of(&["spot-"])) {
             violations.push(
                 Rule::TellsTheTruth.broken("the work of an autoscaling group sends an alert"),

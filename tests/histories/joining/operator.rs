@@ -2,10 +2,11 @@
 
 use super::history::{MACHINE_COUNT, Step};
 use super::machine::{Machine, State};
-use super::rules::succeeds;
+use super::rules::{expect_next_step, succeeds, with_volume};
 use crate::rule::{Rule, Violation};
 use crate::words::JoinKind;
 use mesoform_tests::{Cluster, Host, Rig};
+use serde_json::json;
 use std::fs;
 
 const BACKUP: &str = "quorum.backup";
@@ -80,10 +81,22 @@ impl<'a> Operator<'a> {
                 self.machines[index].state = State::Outside;
                 self.end_token(&document)?;
             }
+            JoinKind::LateExpel => {
+                let document = self.document();
+                self.machines[index].host.run("systemctl stop 'ssh.*'").expect_success();
+                self.cluster.run(&["rotate", "--yes"]).expect_output(&name).expect_unreachable();
+                self.end_token(&document)?;
+                self.machines[index].host.run("systemctl start ssh").expect_success();
+                self.command(&["rotate", "--yes", "--without", &name])?;
+                self.machines[index].state = State::Outside;
+            }
+            JoinKind::LoseVolume => self.lose_volume(index)?,
             JoinKind::Revoke | JoinKind::NewToken => {
                 let document = self.document();
-                self.command(&["token", "revoke", "@join"])?;
+                let revoke = succeeds(self.cluster.run(&["token", "revoke", "@join"]))?;
+                expect_next_step(&revoke)?;
                 self.end_token(&document)?;
+                self.expect_report(&self.latecomer, "revoked")?;
                 if step.kind == JoinKind::NewToken {
                     self.document();
                 }
@@ -144,11 +157,29 @@ impl<'a> Operator<'a> {
         self.machines[index].create(&document);
         self.expect_task(&self.machines[index])?;
         self.machines[index].state = State::Active;
+        self.expect_volumes_elsewhere()?;
         // A further instance goes to the empty machine, so that later steps concern the clients.
         let web = self.cluster.app("/web");
         let instances = web.state()["instances"].as_u64().unwrap() as usize + 1;
         web.scale(instances);
         web.expect_healthy(instances);
+        Ok(())
+    }
+
+    fn lose_volume(&mut self, index: usize) -> Result<(), Violation> {
+        let (document, mut app) = (self.document(), with_volume(1));
+        app["constraints"] = json!([["hostname", "IS", self.machines[index].name()]]);
+        let app = self.cluster.create_app("/pinned", &app);
+        app.expect_running(1);
+        let machine = &mut self.machines[index];
+        machine.create(&document);
+        machine.expect_attempt(0, &["persistent volumes"])?;
+        self.command(&["up"])?;
+        self.expect_report(&self.machines[index], "persistent volumes")?;
+        self.command(&["volume", "wipe", "/pinned", "--yes", "--force"])?;
+        app.remove();
+        self.expect_task(&self.machines[index])?;
+        self.machines[index].state = State::Active;
         Ok(())
     }
 
@@ -174,8 +205,7 @@ impl<'a> Operator<'a> {
         match &self.document {
             Some(document) if self.render() != *document => Err(Rule::GroupJoins
                 .broken(format!("the restore has ended the current token\n{restore}"))),
-            None if !restore.has_output("--lasting") => Err(Rule::TellsTheTruth
-                .broken(format!("the output does not say how machines can join again\n{restore}"))),
+            None => expect_next_step(&restore),
             _ => Ok(()),
         }
     }

@@ -4,7 +4,7 @@ use super::machine::{Machine, State};
 use super::operator::Operator;
 use crate::rule::{Rule, Violation};
 use mesoform_tests::{App, Host, Run, pause_after};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
 /// From the boot to the first task. A successor waits until the agent before it has timed out.
@@ -35,6 +35,22 @@ pub fn succeeds(run: Run) -> Result<Run, Violation> {
     } else {
         Err(Rule::GroupJoins.broken(format!("a command fails\n{run}")))
     }
+}
+
+pub fn expect_next_step(run: &Run) -> Result<(), Violation> {
+    if run.has_output("--lasting") {
+        return Ok(());
+    }
+    Err(Rule::TellsTheTruth
+        .broken(format!("the output does not say how machines can join again\n{run}")))
+}
+
+pub fn with_volume(instances: usize) -> Value {
+    let volume = json!({ "containerPath": "data", "persistent": { "size": 8 } });
+    json!({
+        "cmd": "sleep 9999", "instances": instances, "container": { "type": "MESOS", "volumes": [volume] },
+        "labels": { "MESOFORM_VOLUME_RETENTION_SECONDS": "0" },
+    })
 }
 
 impl Machine {
@@ -97,6 +113,45 @@ impl Operator<'_> {
             .log(&format!("   its first task runs {} s after its boot", began.elapsed().as_secs()));
         probe.remove();
         Ok(())
+    }
+
+    /// The group may delete any machine. Two instances would spread, so one of them would get its volume there.
+    pub fn expect_volumes_elsewhere(&self) -> Result<(), Violation> {
+        let app = self.cluster.create_app("/store", &with_volume(2));
+        let tasks = app.expect_running(2);
+        if let Some(task) = tasks.iter().find(|task| task.host != self.master.name()) {
+            return Err(Rule::ConfirmedDataStays.broken(format!(
+                "{} gets a volume of an app that has not asked for it",
+                task.host
+            )));
+        }
+        app.remove();
+        Ok(())
+    }
+
+    /// No command reaches the journal of a refused machine, so the cluster must name it, and the `cause`.
+    pub fn expect_report(&self, machine: &Machine, cause: &str) -> Result<(), Violation> {
+        let address = format!("{} cannot join", machine.host.address());
+        for command in [&["status"][..], &["alerts"], &["app", "events", "--since", "1h"]] {
+            let tells = || {
+                let run = self.cluster.run(command);
+                run.has_output("cannot join")
+                    && (run.has_output(&address) && run.has_output(cause)
+                        || self.has_other_refused(machine))
+            };
+            if !holds_within(JOINING_TIME, tells) {
+                let (name, run) = (machine.name(), self.cluster.run(command));
+                return Err(
+                    Rule::TellsTheTruth.broken(format!("{name} is refused silently\n{run}"))
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// One problem stands for all refused machines.
+    fn has_other_refused(&self, machine: &Machine) -> bool {
+        machine.name() != self.latecomer.name() && self.latecomer.state != State::Absent
     }
 
     /// Each member runs the agent, with the binary and the CA of the master.
