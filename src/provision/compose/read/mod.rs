@@ -56,6 +56,10 @@ pub struct Project {
     pub(crate) variables: Variables,
     pub(crate) variable_uses: Vec<VariableUse>,
     pub(crate) has_env_file: bool,
+    /// The used variables whose values come from the environment, and from no file.
+    pub(crate) from_environment: BTreeSet<String>,
+    /// Those of [`Sources::env_files`], without their folders.
+    pub(crate) env_file_names: Vec<String>,
     /// Whether nothing but its folder gives it a name.
     pub is_named_by_folder: bool,
     /// Those of [`Sources::files`], without their folders.
@@ -161,6 +165,9 @@ impl Project {
             it.found == Found::EmptyValue && sources.environment.contains_key(&it.name)
         };
         variable_uses.iter_mut().filter(is_missing).for_each(|it| it.found = Found::Nothing);
+        let used = variable_uses.iter().filter(|it| it.found == Found::Value).map(|it| &it.name);
+        let from_environment =
+            used.filter(|name| sources.environment.contains_key(*name)).cloned().collect();
         let has_env_file = !sources.env_files.is_empty() || folder.join(".env").is_file();
         Self {
             name,
@@ -168,14 +175,12 @@ impl Project {
             top,
             services,
             inactive,
-            file_names: sources
-                .files
-                .iter()
-                .filter_map(|it| Some(it.file_name()?.display().to_string()))
-                .collect(),
+            file_names: names_of(&sources.files),
+            env_file_names: names_of(&sources.env_files),
             variables,
             variable_uses,
             has_env_file,
+            from_environment,
             is_named_by_folder,
         }
     }
@@ -395,6 +400,10 @@ impl Reader<'_> {
         service.map_mut().map(|it| it.insert("environment".into(), environment));
         service
     }
+}
+
+fn names_of(files: &[PathBuf]) -> Vec<String> {
+    files.iter().filter_map(|file| Some(file.file_name()?.display().to_string())).collect()
 }
 
 fn set_replicas(service: &mut Node, count: u32) {

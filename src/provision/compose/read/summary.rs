@@ -45,11 +45,22 @@ impl Project {
     /// One Compose file with the same meaning: merged, and without variables. All its scalars are texts.
     pub fn merged_file(&self) -> Json {
         let mut file = Json::Object(to_json(&self.top).as_object().cloned().unwrap_or_default());
-        let services = self.services.iter().map(|(name, node)| (name.clone(), to_json(node)));
+        let services =
+            self.services.iter().map(|(name, node)| (name.clone(), service_to_json(node)));
         file["name"] = json!(self.name);
         file["services"] = Json::Object(services.collect());
         file
     }
+}
+
+/// An entry of `depends_on` from a list has no value, which the long form must have.
+fn service_to_json(node: &Node) -> Json {
+    let mut service = to_json(node);
+    let entries = service.get_mut("depends_on").and_then(Json::as_object_mut);
+    for entry in entries.into_iter().flat_map(|all| all.values_mut()).filter(|it| it.is_null()) {
+        *entry = json!({ "condition": "service_started" });
+    }
+    service
 }
 
 fn to_json(node: &Node) -> Json {

@@ -9,6 +9,11 @@ use mesoform_api::risks::{Risk, RiskKind};
 use std::collections::BTreeSet;
 use std::path::Path;
 
+/// Among the variables in a project's record, this begins the name of a file that has replaced `.env`.
+const ENV_FILE: &str = "--env-file ";
+/// The same for the name of a variable whose value came from the environment.
+const EXPORTED: &str = "export ";
+
 /// `selected` has the ids of the apps that are deployed.
 pub fn find(
     context: Context,
@@ -37,6 +42,9 @@ pub fn find(
     }
     result.risks.extend(missing_files(context));
     result.risks.extend(new_override(context));
+    result
+        .risks
+        .extend(forgotten_env_file(context).or_else(|| replaced_by_env_file(context, &drafts)));
     result.risks.extend(drafts.iter().filter_map(|draft| misplaced_protection(draft)));
     // The services that are left out keep their values.
     if drafts.len() == all.len() {
@@ -49,6 +57,10 @@ pub fn find(
         .variables
         .extend(uses.iter().filter(|it| it.found == Found::Value).map(|it| it.name.clone()));
     result.record.merged_files.extend(context.project.file_names.iter().skip(1).cloned());
+    let named = context.project.env_file_names.iter().filter(|name| *name != ".env");
+    result.record.variables.extend(named.map(|name| format!("{ENV_FILE}{name}")));
+    let exported = context.project.from_environment.iter();
+    result.record.variables.extend(exported.map(|name| format!("{EXPORTED}{name}")));
     result.record.had_env_file |= context.project.has_env_file;
     let mounted = BTreeSet::from_iter(
         all.iter().flat_map(|it| &it.data).filter(|it| it.is_shared).map(|it| it.volume.as_str()),
@@ -94,19 +106,75 @@ fn misplaced_protection(draft: &Draft) -> Option<Risk> {
 }
 
 /// Such a file usually has the settings for a developer's own machine.
+/// Without `--env-file`, the `.env` of a laptop would replace the values of the cluster.
+fn forgotten_env_file(Context { project, surroundings, .. }: Context) -> Option<Risk> {
+    let mut earlier = surroundings.record()?.variables.iter();
+    let name = earlier.find_map(|entry| entry.strip_prefix(ENV_FILE))?;
+    (project.has_env_file && project.env_file_names.is_empty()).then(|| {
+        Risk::new(
+            RiskKind::MissingFile,
+            format!(
+                "the project would get the values in .env, but its last deployment has read {name}"
+            ),
+            format!("Add `{ENV_FILE}{name}`"),
+        )
+    })
+}
+
+/// A pipeline has set variables, and the `.env` of a laptop would give services other values for them.
+fn replaced_by_env_file(
+    Context { project, surroundings, .. }: Context,
+    drafts: &[&Draft],
+) -> Option<Risk> {
+    let exported =
+        surroundings.record()?.variables.iter().filter_map(|it| it.strip_prefix(EXPORTED));
+    let changes_service = |value: &String| {
+        drafts.iter().any(|draft| {
+            let (old, definition) = (&draft.deployed()["env"], draft.definition());
+            definition["env"].as_object().into_iter().flatten().any(|(key, new)| {
+                old[key].is_string()
+                    && old[key] != *new
+                    && new.as_str().is_some_and(|it| it.contains(value))
+            })
+        })
+    };
+    let is_replaced = |name: &&str| {
+        !project.from_environment.contains(*name)
+            && project
+                .variables
+                .get(*name)
+                .is_some_and(|value| !value.is_empty() && changes_service(value))
+    };
+    let names = Vec::from_iter(exported.filter(is_replaced)).join(", ");
+    (!names.is_empty() && project.env_file_names.is_empty()).then(|| {
+        Risk::new(
+            RiskKind::UnsetVariable,
+            format!(
+                "the last deployment took {names} from its environment, and .env has other values"
+            ),
+            "Set these variables, or name the cluster's file with --env-file",
+        )
+    })
+}
+
+/// A file that no option names may be a laptop's.
 fn new_override(Context { project, surroundings, .. }: Context) -> Option<Risk> {
     let earlier = &surroundings.record()?.merged_files;
-    let name = project
-        .file_names
-        .iter()
-        .skip(1)
-        .find(|it| it.contains(".override.") && !earlier.contains(*it))?;
+    let variable = project.variables.get("COMPOSE_FILE").map_or("", String::as_str);
+    let is_in_variable =
+        |name: &str| variable.split([':', ';']).any(|it| Path::new(it).ends_with(name));
+    let mut new = project.file_names.iter().skip(1).filter(|name| !earlier.contains(*name));
+    let name = new.find(|name| name.contains(".override.") || is_in_variable(name))?;
     Some(Risk::new(
         RiskKind::NewOverride,
         format!(
             "the project would get the settings in {name}, which its last deployment did not have"
         ),
-        "Add --no-override",
+        if is_in_variable(name) {
+            "COMPOSE_FILE names it. Name the cluster's files with `mesoform compose -f`"
+        } else {
+            "Add --no-override, and do not name that file"
+        },
     ))
 }
 
