@@ -125,6 +125,10 @@ impl Model {
         }
     }
 
+    pub fn has_just_failed(&self) -> bool {
+        self.last_release == LastRelease::JustFailed
+    }
+
     /// The right results of a rollback that has succeeded.
     pub fn rolled_back(&self) -> Vec<Self> {
         let Some((previous, earlier)) = self.earlier.split_last() else {

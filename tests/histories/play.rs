@@ -188,9 +188,14 @@ impl<'a> Team<'a> {
             vec!["app", "rollback", self.project]
         };
         let run = site.undisturbed(|| self.run(&line));
-        if run.success() {
+        // A person who types it must not take the unchanged project for the earlier one.
+        let must_refuse = self.types_compose() && model.has_just_failed();
+        if run.success() && must_refuse {
+            Err(Rule::FileDecides
+                .broken(format!("a rollback changes nothing, and exits with 0\n{run}")))
+        } else if run.success() {
             Ok(model.rolled_back())
-        } else if model.must_accept_rollback() {
+        } else if model.must_accept_rollback() && !must_refuse {
             Err(command_has_failed(&run))
         } else {
             Ok(vec![model.unchanged()])

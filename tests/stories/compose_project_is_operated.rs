@@ -348,7 +348,9 @@ fn compose_pulls_builds_and_undoes_long() {
     expect("web", "1");
     run("compose build --no-cache --with-dependencies web").expect_no_output("Using cache");
     run("compose build -q --pull").expect_no_output("Step 1");
+    try_line("compose run --rm web true").expect_refused().expect_output("has a later build");
     run("compose up -d --no-build --remove-orphans");
+    run("compose run --rm web true");
     expect("web", "2");
 
     edit(3);

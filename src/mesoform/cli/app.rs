@@ -241,6 +241,8 @@ pub struct ComposeOptions {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DockerOptions {
     pub folder: Option<PathBuf>,
+    /// With `-f`, which has priority over `COMPOSE_FILE`.
+    pub ignores_file_variable: bool,
     pub replicas: BTreeMap<String, u32>,
     pub skips_dependencies: bool,
     pub skips_build: bool,

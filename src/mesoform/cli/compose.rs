@@ -94,6 +94,9 @@ pub struct ProjectOptions {
     /// The folder in which relative paths begin [default: the folder of the first file]
     #[arg(long, value_name = "DIR")]
     pub project_directory: Option<PathBuf>,
+    /// Do not merge the compose.override.yaml beside the file
+    #[arg(long, global = true)]
+    pub no_override: bool,
 }
 
 #[derive(Debug, Subcommand)]
@@ -245,15 +248,12 @@ pub struct ComposeUpArgs {
     /// Set the number of instances, with priority over the files
     #[arg(long, value_name = "SERVICE=NUMBER", value_parser = parse_replicas)]
     pub scale: Vec<(String, u32)>,
-    /// Give the service a domain at the load balancer, for its first port or for this one in the container
+    /// Give the service a domain at the load balancer, for its first port or this one, until the file has `x-mesoform: {publish: false}`
     #[arg(long, value_name = "SERVICE[:PORT]", value_delimiter = ',', value_parser = parse_service)]
     pub publish: Vec<(String, Option<u16>)>,
-    /// Open the service's ports as they are written, on its host and for everyone
+    /// Open the service's ports as they are written, on its host and for everyone, until the file has `x-mesoform: {open: false}`
     #[arg(long, value_name = "SERVICE", value_delimiter = ',')]
     pub open: Vec<String>,
-    /// Do not merge the compose.override.yaml beside the file
-    #[arg(long)]
-    pub no_override: bool,
     /// Ask no questions
     #[arg(short, long)]
     pub yes: bool,

@@ -101,7 +101,7 @@ const OPTIONS: &[(&str, &str, &str)] = &[
     (
         "run",
         "--build --pull --quiet-build --quiet-pull --remove-orphans",
-        "`run` uses the deployed version; first deploy with `mesoform compose up -d`",
+        "`run` uses the deployed version; first deploy the service with `mesoform compose up -d web`",
     ),
     (
         "run",

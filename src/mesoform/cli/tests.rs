@@ -192,6 +192,7 @@ fn each_command_and_option_of_compose_works_or_names_its_replacement() {
         let operands = match command {
             "exec" | "run" => "web true",
             "cp" => "web:/a b",
+            "logs" => "web",
             "scale" => "web=1",
             "" => "ps",
             _ => "",
@@ -329,9 +330,12 @@ fn documented_commands_are_valid() {
     for path in named.into_iter().chain(pages) {
         for line in command_lines_in(&std::fs::read_to_string(&path).unwrap()) {
             let args: Vec<&str> = line.split_whitespace().collect();
-            // The name of a command alone, such as `mesoform compose`.
+            // A call for help, or the name of a command alone, such as `mesoform compose`.
             let is_name = |error: &clap::Error| {
-                error.kind() == clap::error::ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand
+                use clap::error::ErrorKind::{
+                    DisplayHelp, DisplayHelpOnMissingArgumentOrSubcommand,
+                };
+                [DisplayHelp, DisplayHelpOnMissingArgumentOrSubcommand].contains(&error.kind())
             };
             if let Some(error) = parse_args(&args).err().filter(|error| !is_name(error)) {
                 errors.push(format!("{}: {line}: {error}", path.display()));

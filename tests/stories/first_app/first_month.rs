@@ -31,7 +31,7 @@ fn release_with_a_job(rig: &Rig) {
     fs::write(rig.dir().join("nightly.yml"), job.unwrap()).unwrap();
     let run = |script| shell(rig, script).expect_success();
     let expect_report = |text| run("mesoform job run shop-nightly --wait").expect_output(text);
-    run("mesoform app deploy compose.yaml nightly.yml");
+    run("mesoform compose -f compose.yaml -f nightly.yml up -d");
     expect_report("1 orders");
     run("sed -i \"s/' orders'/' sales'/\" shop/nightly");
     run("mesoform app deploy compose.yaml --check")

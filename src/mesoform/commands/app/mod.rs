@@ -13,7 +13,7 @@ mod deploy;
 mod events;
 pub mod exec;
 pub mod forward;
-mod goal;
+pub mod goal;
 pub mod group;
 pub mod history;
 mod image_volumes;

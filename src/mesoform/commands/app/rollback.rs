@@ -14,7 +14,7 @@ use anyhow::{Context as _, bail};
 use axum::http::Method;
 use mesoform_api::apps::AppStatus;
 use mesoform_api::deploy::Started;
-use mesoform_api::releases::RollbackRequest;
+use mesoform_api::releases::{RollbackPlan, RollbackRequest};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -39,13 +39,19 @@ struct Action {
     app: String,
 }
 
-pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit> {
+pub enum Attempt {
+    Made(Exit),
+    /// The last release has failed and left no trace, so nothing was changed.
+    AlreadyUndone(RollbackPlan),
+}
+
+/// `id` is absolute.
+pub async fn attempt(session: &Session, id: &str, args: &RollbackArgs) -> anyhow::Result<Attempt> {
     let client = &session.client;
-    let id = lookup::absolute(&lookup::resolve(client, &args.id).await);
-    let mut apps = status::read(client, &[&id], Detail::Counts).await?;
-    apps.retain(|app| app.version.is_some() && lookup::is_at(&app.id, &id));
+    let mut apps = status::read(client, &[id], Detail::Counts).await?;
+    apps.retain(|app| app.version.is_some() && lookup::is_at(&app.id, id));
     if apps.is_empty() || id == "/" {
-        return Err(lookup::not_found(client, &id).await);
+        return Err(lookup::not_found(client, id).await);
     }
     // The undo of a failed release is no deployment to roll back.
     let is_undo = |app: &AppStatus| {
@@ -54,22 +60,35 @@ pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit>
     };
     let running = apps.iter().filter(|app| !is_undo(app)).find_map(|app| app.deployment.as_ref());
     if let (Some(deployment), None) = (running, &args.version) {
-        return undo_deployment(session, deployment, args).await;
+        return undo_deployment(session, deployment, args).await.map(Attempt::Made);
     }
-    if history::releases(client, &id).await?.is_none() {
-        let definition = older_cluster::earlier_version(session, &id, &apps, args).await?;
-        return Release::new(session, Mode::of_rollback(args), vec![definition], 0).apply().await;
+    if history::releases(client, id).await?.is_none() {
+        let definition = older_cluster::earlier_version(session, id, &apps, args).await?;
+        return Release::new(session, Mode::of_rollback(args), vec![definition], 0)
+            .apply()
+            .await
+            .map(Attempt::Made);
     }
     let mut release = Release::new(session, Mode::of_rollback(args), Vec::new(), 0);
     let (version, keep_instances) = (args.version.clone(), args.keep_instances);
-    release.request.roll_back = Some(RollbackRequest { id: id.clone(), version, keep_instances });
+    release.request.roll_back =
+        Some(RollbackRequest { id: id.to_owned(), version, keep_instances });
     let chosen = release.validate(|_| {}).await?.rollback.unwrap_or_default();
     if !chosen.already_undone {
         if let Some(version) = chosen.version.filter(|_| !session.is_json()) {
             render::print_result(&format!("returning to the version {}\n", one_line(&version)))?;
         }
-        return release.apply().await;
+        return release.apply().await.map(Attempt::Made);
     }
+    Ok(Attempt::AlreadyUndone(chosen))
+}
+
+pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit> {
+    let id = lookup::absolute(&lookup::resolve(&session.client, &args.id).await);
+    let chosen = match attempt(session, &id, args).await? {
+        Attempt::Made(exit) => return Ok(exit),
+        Attempt::AlreadyUndone(chosen) => chosen,
+    };
     let further = chosen.version.as_ref().map(|version| {
         format!(
             "; to go further back, run {}",

@@ -2,12 +2,13 @@
 
 use super::goal::Goal;
 use super::lookup::{absolute, find_app, project};
-use super::wait;
+use super::{history, wait};
 use crate::cli::{ChangeOptions, WaitOptions};
 use crate::commands::session::Session;
 use crate::exit::Exit;
 use mesoform_api::Route as _;
 use mesoform_api::apps::{AppState, AppStatus};
+use mesoform_api::labels::{PLAIN, PRE_DEPLOY};
 use mesoform_api::routes::{
     ChangeApp, ListCommands, ListSecrets, PauseScaling, PromoteCanary, RestartApp,
 };
@@ -23,6 +24,16 @@ pub async fn run(
     options: &ChangeOptions,
 ) -> anyhow::Result<Exit> {
     let app = find_app(&session.client, id).await?;
+    if instances > 0 && app.state == AppState::Finished {
+        let version = app.version.as_deref().unwrap_or_default();
+        let definition = history::definition(&session.client, &app.id, version).await?;
+        let run = session.command(&format!("run {} --migration", app.id));
+        anyhow::ensure!(
+            !is_migration(&definition),
+            "{} is a migration, and has no instances; {run} repeats it",
+            app.id
+        );
+    }
     let is_autoscaled = app.is_autoscaled();
     // An app for every agent that matches none wants no instance, but is not suspended.
     let awaits_agent = app.wanted == 0 && app.waiting.is_some();
@@ -54,6 +65,11 @@ pub async fn run(
     let only_stops = (instances as usize) < app.wanted && app.deployment.is_none();
     let goal = Goal { only_stops, ..Goal::running(&app.id, &started.version) };
     wait::finish(session, Some(&started.deployment_id), &[goal], options.wait).await
+}
+
+/// Whether it is a Compose service that runs once. An instance would repeat its command for ever.
+pub fn is_migration(definition: &Value) -> bool {
+    definition["labels"][PRE_DEPLOY.name] == "[]" && definition["labels"][PLAIN.name] == "true"
 }
 
 pub async fn restart(session: &Session, id: &str, options: &ChangeOptions) -> anyhow::Result<Exit> {

@@ -130,10 +130,7 @@ async fn of_goals(client: &ApiClient, goals: &[Goal]) -> anyhow::Result<Vec<Volu
 }
 
 /// What the removal of the apps of `goals` would do to each of their volumes.
-pub(super) async fn after_removal(
-    client: &ApiClient,
-    goals: &[Goal],
-) -> anyhow::Result<Vec<String>> {
+pub async fn after_removal(client: &ApiClient, goals: &[Goal]) -> anyhow::Result<Vec<String>> {
     let line = |volume: &Volume| {
         let fate = match volume.retention_seconds {
             Some(seconds) => format!("deleted {seconds} s later"),

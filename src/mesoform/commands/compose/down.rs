@@ -1,13 +1,16 @@
 //! `mesoform compose down`.
 
 use super::instances::nothing_to_do;
-use super::project::Deployed;
+use super::project::{Deployed, Service};
 use crate::cli::{ChangeOptions, ComposeDownArgs, WipeArgs};
+use crate::commands::app::goal::Goal;
+use crate::commands::app::group::dependencies_first;
 use crate::commands::app::{remove, volumes, wipe};
+use crate::commands::session::Locked;
 use crate::exit::{CommandError, Exit};
 use crate::render::count;
-use anyhow::bail;
-use mesoform_api::volumes::{ANCHOR, HOLDER, Volume};
+use anyhow::{bail, ensure};
+use mesoform_api::volumes::{ANCHOR, Volume};
 use mesoform_compose::Project;
 use std::collections::BTreeSet;
 
@@ -38,28 +41,26 @@ pub async fn run(
     if args.delete_volumes {
         deleted = volumes::read(&session.client, &project.group).await?;
         let is_whole = args.services.is_empty() && staying.is_empty();
-        deleted.retain(|volume| {
-            let is_left_behind = !volume.app_exists || volume.app.ends_with(&format!("/{HOLDER}"));
-            ids.contains(&volume.app) || is_whole && is_left_behind && !is_inactive(project, volume)
-        });
+        deleted.retain(|it| ids.contains(&it.app) || is_whole && !is_inactive(project, it));
         leave_out_kept(project, &mut deleted)?;
     }
     if ids.is_empty() && deleted.is_empty() {
         return nothing_to_do(project, &format!("{} has nothing to remove", project.name));
     }
-    if !args.yes && !deleted.is_empty() {
+    if !args.yes {
         let apps = removed
             .iter()
             .map(|it| format!("{} with {}", it.app.id, count(it.app.running, "instance")));
-        let data =
-            deleted.iter().map(|volume| format!("{} with its data", volumes::describe(volume)));
+        let mut data = Vec::from_iter(
+            deleted.iter().map(|it| format!("{} with its data", volumes::describe(it))),
+        );
+        if deleted.is_empty() {
+            let goals = Vec::from_iter(ids.iter().map(|id| Goal::removed(id)));
+            data = volumes::after_removal(&session.client, &goals).await?;
+        }
         session.confirm_removal(apps.chain(data).collect()).await?;
     }
-    if !ids.is_empty() {
-        let ids =
-            if staying.is_empty() { vec![project.group.clone()] } else { Vec::from_iter(ids) };
-        remove::run(session, &ids, args.yes || !deleted.is_empty(), options).await?;
-    }
+    remove_in_order(project, &removed, staying.is_empty(), options).await?;
     for id in BTreeSet::from_iter(deleted.into_iter().map(|volume| volume.app)) {
         let (risks, api) = (options.risks.clone(), session.options.clone());
         let args =
@@ -72,6 +73,32 @@ pub async fn run(
         session.warn(&format!("orphans and services of other profiles stay; {down} removes them"));
     }
     Ok(Exit::Success)
+}
+
+/// A service may need those that it depends on until it has ended, such as for its last writes.
+async fn remove_in_order(
+    project: &Deployed,
+    services: &[&Service],
+    is_whole: bool,
+    options: &ChangeOptions,
+) -> anyhow::Result<()> {
+    let running = BTreeSet::from_iter(services.iter().filter_map(|it| it.app.deployment.clone()));
+    ensure!(running.is_empty() || options.force, Locked(Vec::from_iter(running)));
+    let mut left = dependencies_first(&project.session, services.iter().map(|it| &it.app)).await?;
+    while !left.is_empty() {
+        let needed = BTreeSet::from_iter(left.iter().flat_map(|it| it.dependencies.clone()));
+        let mut ids =
+            Vec::from_iter(left.extract_if(.., |it| !needed.contains(&it.id)).map(|it| it.id));
+        // Only a cycle leaves none.
+        if ids.is_empty() {
+            ids.extend(left.drain(..).map(|member| member.id));
+        }
+        if is_whole && left.is_empty() {
+            ids = vec![project.group.clone()];
+        }
+        remove::run(&project.session, &ids, true, options).await?;
+    }
+    Ok(())
 }
 
 /// Whether the volume belongs to a service of another profile.

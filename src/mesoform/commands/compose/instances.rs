@@ -10,7 +10,6 @@ use crate::exit::Exit;
 use crate::render::count;
 use anyhow::{bail, ensure};
 use mesoform_api::apps::AppState;
-use mesoform_api::labels::PRE_DEPLOY;
 use serde_json::json;
 
 pub async fn stop(
@@ -133,9 +132,8 @@ fn service_of<'a>(project: &'a Deployed, member: &Member) -> Option<&'a Service>
     project.services.iter().find(|service| service.app.id == member.id)
 }
 
-/// An instance of such a service would repeat its command for ever.
 fn refuse_migration(project: &Deployed, service: &Service, member: &Member) -> anyhow::Result<()> {
-    if member.definition["labels"][PRE_DEPLOY.name] == "[]" {
+    if scale::is_migration(&member.definition) {
         let run = project.command(&format!("run {}", service.name));
         bail!("{} is a migration, and has no instances; {run} repeats it", service.name);
     }

@@ -25,6 +25,7 @@ struct Row {
     state: &'static str,
     health: &'static str,
     status: String,
+    exit_code: i32,
     host: String,
     #[serde(rename = "URL")]
     url: String,
@@ -36,7 +37,16 @@ pub async fn instances(project: &Deployed, args: &PsArgs) -> anyhow::Result<Exit
     let (mut rows, mut remarks) = (Vec::new(), String::new());
     for service in services {
         let addresses = addresses.remove(&service.app.id).unwrap_or_default();
-        rows.extend(rows_of(project, service, addresses.urls.first()));
+        let mut own = rows_of(project, service, addresses.urls.first());
+        if let Some((row, last)) = own.first_mut().zip(project.last_run(service).await?) {
+            (row.state, row.status) = match (last.ended_at, last.exit_code) {
+                (None, _) => ("running", "Up".to_owned()),
+                (_, Some(code)) => ("exited", format!("Exited ({code})")),
+                (_, None) => ("exited", format!("Exited ({})", last.state)),
+            };
+            row.exit_code = last.exit_code.unwrap_or_default();
+        }
+        rows.extend(own);
         for (label, remark) in status::remarks(&service.app, &addresses) {
             let remark = one_line(&format!("{}: {remark}", service.name));
             remarks += &format!("{} {remark}\n", session.style.bad(label));
@@ -54,9 +64,9 @@ pub async fn instances(project: &Deployed, args: &PsArgs) -> anyhow::Result<Exit
     } else if args.format == ListFormat::Json || session.is_json() {
         rows.iter().for_each(render::json_line);
     } else {
-        let mut table = Table::new(&["NAME", "SERVICE", "STATUS", "HOST", "URL", "IMAGE"]);
-        for Row { name, service, status, host, url, image, .. } in rows {
-            table.row(vec![name, service, status, host, url, image]);
+        let mut table = Table::new(&["NAME", "ID", "SERVICE", "STATUS", "HOST", "URL", "IMAGE"]);
+        for Row { name, id, service, status, host, url, image, .. } in rows {
+            table.row(vec![name, id, service, status, host, url, image]);
         }
         render::print_result(&(table.text(render::width().filter(|_| !args.no_trunc)) + &remarks))?;
         if project.services.is_empty() {

@@ -1,8 +1,8 @@
 //! `mesoform compose logs`.
 
-use super::project::Deployed;
+use super::project::{Deployed, Service};
 use crate::cli::{ComposeLogsArgs, LogsArgs, Tail};
-use crate::commands::app::logs;
+use crate::commands::app::{logs, run::print_logs};
 use crate::exit::Exit;
 use anyhow::ensure;
 use mesoform_api::apps::AppState;
@@ -13,17 +13,26 @@ const ENDED_INSTANCES: u8 = 10;
 pub async fn run(project: &Deployed, args: &ComposeLogsArgs) -> anyhow::Result<Exit> {
     ensure!(!project.services.is_empty(), project.absence());
     let services = project.named_or_all(&args.services)?;
-    let ids = if args.services.is_empty() {
-        vec![project.group.clone()]
-    } else {
-        services.iter().map(|service| service.target(args.index)).collect::<Result<_, _>>()?
+    let (session, mut ids) = (&project.session, Vec::new());
+    for service in &services {
+        match project.last_run(service).await? {
+            Some(last) if args.period.contains(last.ended_at.unwrap_or(last.started_at).into()) => {
+                let of_app = LogsArgs::of_task(service.app.id.clone(), session.options.clone());
+                print_logs(session, &of_app, Some(&last.id)).await?;
+            }
+            Some(_) => {}
+            None => ids.push(service.target(args.index)?),
+        }
+    }
+    if args.services.is_empty() {
+        ids = vec![project.group.clone()];
+    }
+    // Without a crash, the ended instances are those of earlier releases, which would bury the last lines.
+    let is_well = |Service { app, .. }: &&Service| {
+        app.last_failure.is_none() && (app.state == AppState::Running || args.services.is_empty())
     };
-    // The last lines of a service that works are the last lines of its running instances.
-    let is_well = |state| matches!(state, AppState::Running | AppState::Finished);
-    let omits_ended = args.tail != Tail::All
-        && !args.period.is_set()
-        && services.iter().all(|service| is_well(service.app.state))
-        && (args.services.is_empty() || services.iter().all(|service| !service.is_stopped()));
+    let omits_ended =
+        args.tail != Tail::All && !args.period.is_set() && services.iter().all(is_well);
     let print = async |id| {
         let args = LogsArgs {
             follow: args.follow,

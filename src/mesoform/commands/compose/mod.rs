@@ -7,12 +7,14 @@ mod down;
 mod instances;
 mod list;
 mod logs;
+mod override_file;
 mod process;
 mod project;
+mod rollback;
 mod stats;
 mod up;
 
-use super::app::{self, forward, rollback};
+use super::app::{self, forward};
 use super::session::Session;
 use crate::cli::{
     ApiOptions, ChangeArgs, ChangeOptions, ColorChoice, ComposeAction, ComposeArgs, DRY_RUN_TIP,
@@ -29,15 +31,22 @@ pub async fn run(args: ComposeArgs) -> anyhow::Result<Exit> {
     if args.dry_run && !matches!(args.action, ComposeAction::Up(_)) {
         bail!(CommandError::Usage(DRY_RUN_TIP.to_owned()));
     }
-    let files = Files::find(args.project)?;
+    let mut files = Files::find(args.project)?;
     files.choose_inventory(&mut api);
+    override_file::choose(&mut files, &api, &args.action, args.dry_run).await?;
     match args.action {
         ComposeAction::Up(mut up) => {
             up.dry_run |= args.dry_run;
             without_color_if(up.style.no_color, &mut api);
             up::run(&files, api, up).await
         }
-        ComposeAction::Config(config) => config::print(&files, api.output, &config),
+        ComposeAction::Config(config) => {
+            // A session reports the variables that nothing reads.
+            if !api.extra_vars.is_empty() {
+                Session::new(&api).await?;
+            }
+            config::print(&files, api.output, &config)
+        }
         ComposeAction::Build(build) => config::build(&files, &api, &build).await,
         ComposeAction::Pull(pull) => {
             let options = files.options_for(&pull.services, pull.include_deps);
@@ -108,7 +117,7 @@ pub async fn run(args: ComposeArgs) -> anyhow::Result<Exit> {
                 let (change, api) = (options.clone(), api.clone());
                 let args =
                     RollbackArgs { id, version: to, keep_instances: false, yes, change, api };
-                rollback::run(&project.session, &args).await
+                rollback::run(project, service.as_deref(), args).await
             })
             .await
         }

@@ -2,16 +2,20 @@
 
 use super::project::{Deployed, Files};
 use crate::cli::{
-    ApiOptions, ComposeExecArgs, ComposeRunArgs, ExecArgs, ProcessArgs, ProcessOptions,
+    ApiOptions, ComposeExecArgs, ComposeOptions, ComposeRunArgs, ExecArgs, ProcessArgs,
+    ProcessOptions,
 };
-use crate::commands::app::{exec, run::start};
+use crate::commands::app::compose::surroundings;
+use crate::commands::app::{exec, history, run::start};
 use crate::commands::find_cluster::note;
+use crate::commands::image::engine;
 use crate::commands::risks::Consent;
 use crate::commands::session::Session;
 use crate::exit::{CommandError, Exit};
 use anyhow::{Context as _, bail, ensure};
 use futures::FutureExt as _;
 use mesoform_api::releases::CommandRequest;
+use mesoform_compose::{Project, Remarks, translate};
 use mesoform_transport::shell_word;
 use std::io::IsTerminal as _;
 use std::time::Duration;
@@ -78,9 +82,12 @@ pub async fn run(files: &Files, api: &ApiOptions, args: ComposeRunArgs) -> anyho
     let entrypoint =
         entrypoint.map(|own| if own.is_empty() { String::new() } else { arguments.remove(0) });
     let own_command = arguments.is_empty() && entrypoint.is_none();
-    if !own_command && entrypoint.is_none() {
-        let options = files.options_for(std::slice::from_ref(&service), true);
-        arguments.splice(..0, files.read(&options, api.output)?.entrypoint_arguments(&service));
+    let options = files.options_for(std::slice::from_ref(&service), false);
+    if let Ok((local, _)) = files.read_with_remarks(&options) {
+        if !own_command && entrypoint.is_none() {
+            arguments.splice(..0, local.entrypoint_arguments(&service));
+        }
+        check_deployed(project, &service, &local, &options).await?;
     }
     let request = CommandRequest {
         own_command,
@@ -99,6 +106,49 @@ pub async fn run(files: &Files, api: &ApiOptions, args: ComposeRunArgs) -> anyho
         bail!("the command has run without its input. {unread}");
     }
     Ok(exit)
+}
+
+/// Under Compose, the command would get the image of the last `build`, and the variables of `--env-file`.
+async fn check_deployed(
+    project: &Deployed,
+    name: &str,
+    local: &Project,
+    options: &ComposeOptions,
+) -> anyhow::Result<()> {
+    let (app, session) = (&project.service(name)?.app, &project.session);
+    let translation = translate(local, &surroundings(options), &Remarks::default());
+    let Some(own) = translation.apps.iter().find(|it| it.service == name) else { return Ok(()) };
+    let version = app.version.as_deref().unwrap_or_default();
+    let mut difference = None;
+    if !options.env_file.is_empty() {
+        let deployed = history::definition(&session.client, &app.id, version).await?;
+        let mut variables = own.definition["env"].as_object().into_iter().flatten();
+        let other =
+            variables.find(|(key, value)| value.is_string() && deployed["env"][key] != **value);
+        difference =
+            other.map(|(key, _)| format!("its value of {key} is not the one of --env-file"));
+    }
+    let built =
+        translation.images.iter().find(|(_, it)| it.build.is_some() && it.apps.contains(&own.id));
+    if let Some((image, _)) = built {
+        // This machine may have no engine.
+        let created = engine::find(image).await.ok().flatten().and_then(|it| it.created);
+        let time = |text: &str| text.parse::<jiff::Timestamp>().ok();
+        if created
+            .as_deref()
+            .and_then(time)
+            .zip(time(version))
+            .is_some_and(|(built, deployed)| built > deployed)
+        {
+            difference = Some(format!("this machine has a later build of {image}"));
+        }
+    }
+    let Some(difference) = difference else { return Ok(()) };
+    let (up, of_app) =
+        (project.command(&format!("up -d {name}")), session.command(&format!("run {}", app.id)));
+    bail!(
+        "`run` uses the deployed version of {name}, but {difference}; nothing was run. {up} deploys it, after the migrations in `depends_on`. For the deployed version, use `exec` or {of_app}"
+    )
 }
 
 /// Ends when a file or a pipe has its first byte, or its end.

@@ -9,9 +9,11 @@ use crate::commands::session::Session;
 use crate::exit::CommandError;
 use anyhow::{Context as _, anyhow, bail};
 use mesoform_api::apps::{AppState, AppStatus, InstanceState, InstanceStatus};
-use mesoform_api::projects;
+use mesoform_api::releases::CommandRun;
 use mesoform_api::risks::OpenRisks;
+use mesoform_api::routes::ListCommands;
 use mesoform_api::volumes::HOLDER;
+use mesoform_api::{Route as _, projects};
 use mesoform_compose::{Project, Remarks, group_of};
 use mesoform_transport::shell_word;
 use std::path::PathBuf;
@@ -22,6 +24,8 @@ const NO_FILE: &str =
 pub struct Files {
     /// Empty if none was found.
     paths: Vec<PathBuf>,
+    /// By `-f` or by `COMPOSE_FILE`.
+    are_named: bool,
     pub options: ComposeOptions,
     /// The options that select the project, each after a space, for commands in messages.
     selection: String,
@@ -40,7 +44,11 @@ impl Files {
             project_name: args.project_name,
             profile: args.profile,
             env_file: args.env_file,
-            docker: DockerOptions { folder: args.project_directory, ..DockerOptions::default() },
+            docker: DockerOptions {
+                folder: args.project_directory,
+                ignores_file_variable: !args.file.is_empty(),
+                ..DockerOptions::default()
+            },
             ..ComposeOptions::default()
         };
         if let Some(list) = std::env::var("COMPOSE_ENV_FILES").ok().filter(|list| !list.is_empty())
@@ -51,9 +59,10 @@ impl Files {
         let sources = compose::sources(&[], &options);
         let named = Some(args.file).filter(|files| !files.is_empty());
         let named = named.or_else(|| sources.files_of_variable());
-        options.no_override = named.is_some();
+        let are_named = named.is_some();
+        options.no_override = are_named || args.no_override;
         let paths = named.unwrap_or_else(|| Vec::from_iter(sources.find_file()));
-        Ok(Self { paths, options, selection })
+        Ok(Self { paths, are_named, options, selection })
     }
 
     pub fn paths(&self) -> Result<&[PathBuf], CommandError> {
@@ -84,6 +93,14 @@ impl Files {
 
     /// Fails with the mistakes in the files. Files of jobs are left out.
     pub fn read(&self, options: &ComposeOptions, output: OutputOptions) -> anyhow::Result<Project> {
+        let (project, remarks) = self.read_with_remarks(options)?;
+        compose::finish_reading(&remarks, output).map(|()| project)
+    }
+
+    pub fn read_with_remarks(
+        &self,
+        options: &ComposeOptions,
+    ) -> anyhow::Result<(Project, Remarks)> {
         let mut paths = self.paths()?.to_vec();
         paths.retain(|path| jobs::read(path).is_none());
         let (mut sources, remarks) = (compose::sources(&paths, options), Remarks::default());
@@ -91,7 +108,7 @@ impl Files {
         let project = Project::read(&sources, &remarks);
         // The warnings are about a deployment.
         remarks.take_warnings();
-        compose::finish_reading(&remarks, output).map(|()| project)
+        Ok((project, remarks))
     }
 }
 
@@ -144,12 +161,16 @@ impl Deployed {
 
     pub async fn read(files: &Files, session: Session) -> anyhow::Result<Self> {
         // As in Compose, a name without -f means the project with this name, whatever the folder has.
-        let name = files.options.project_name.clone().filter(|_| !files.options.no_override);
+        let name = files.options.project_name.clone().filter(|_| !files.are_named);
         let variable = std::env::var("COMPOSE_PROJECT_NAME").ok().filter(|name| !name.is_empty());
         let (name, project) = match name.or(variable.filter(|_| files.paths.is_empty())) {
             Some(name) => (name.to_lowercase(), None),
             None => {
-                let project = files.read(&files.options, session.output)?;
+                // A colleague without the project's secrets can still read its logs.
+                let (project, remarks) = files.read_with_remarks(&files.options)?;
+                if project.is_named_by_folder || project.service_names().next().is_none() {
+                    compose::finish_reading(&remarks, session.output)?;
+                }
                 (project.name.clone(), Some(project))
             }
         };
@@ -199,8 +220,9 @@ impl Deployed {
             self.files.iter().flat_map(|it| it.service_names().chain(it.inactive_names()));
         Err(if in_files.any(|known| known == name) {
             let up = self.command(&format!("up -d {name}"));
+            let idle = self.command(&format!("up -d --scale {name}=0 {name}"));
             anyhow!(
-                "the service {name} of {project} is not on the cluster {cluster}; {up} deploys it"
+                "the service {name} of {project} is not on the cluster {cluster}; {up} starts it, and {idle} deploys it only for `run`"
             )
         } else if self.services.is_empty() {
             anyhow!("{}", self.absence())
@@ -208,6 +230,15 @@ impl Deployed {
             let all = Vec::from_iter(self.services.iter().map(|service| service.name.as_str()));
             anyhow!("the project {project} has no service {name}; it has {}", all.join(", "))
         })
+    }
+
+    /// The last run of a service that is a migration.
+    pub async fn last_run(&self, service: &Service) -> anyhow::Result<Option<CommandRun>> {
+        if service.app.wanted > 0 {
+            return Ok(None);
+        }
+        let all = self.session.client.ask(ListCommands.at(&[&service.app.id])).await?.commands;
+        Ok(all.into_iter().find(|run| run.is_migration && service.app.state != AppState::Suspended))
     }
 
     /// The message for a project without services.

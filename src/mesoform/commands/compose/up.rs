@@ -16,7 +16,6 @@ pub async fn run(files: &Files, api: ApiOptions, args: ComposeUpArgs) -> anyhow:
     let change = change_options(&args.change, args.wait.wait_timeout);
     let mut options = files.options_for(&args.services, !args.no_deps);
     (options.publish, options.open) = (args.publish, args.open);
-    options.no_override |= args.no_override;
     options.docker.replicas = args.scale.into_iter().collect();
     (options.docker.skips_build, options.docker.is_build_quiet) = (args.no_build, args.quiet_build);
     let deploy = DeployArgs {

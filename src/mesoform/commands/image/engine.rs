@@ -35,6 +35,9 @@ pub struct LocalImage {
     /// The digest of its configuration, or with containerd's store of its index. Podman omits `sha256:`.
     pub id: String,
     pub architecture: String,
+    /// The time of its build, in RFC 3339.
+    #[serde(default)]
+    pub created: Option<String>,
     #[serde(default)]
     pub config: serde_json::Value,
     /// Podman has it here.

@@ -28,7 +28,8 @@ pub async fn report_unsent(handle: &LeaderHandle, request: &ApiRequest) -> Handl
     let apps = handle.view().state.apps_of_unsent(&release);
     if let Some(app) = apps.first().cloned() {
         // The reason is fixed, since read-only tokens see it, and the client's error may quote a secret.
-        let reason = "`app deploy` has failed before it could send the release".to_owned();
+        let reason =
+            "the command has failed, or was refused, before it could send the release".to_owned();
         let failure = Failure { app, reason };
         handle.execute(request, Command::RejectRelease { apps, failure, commit: None }).await?;
     }

@@ -210,6 +210,12 @@ fn read(
 pub fn sources(files: &[PathBuf], options: &ComposeOptions) -> Sources {
     let environment = std::env::vars_os()
         .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
+        .chain(
+            options
+                .docker
+                .ignores_file_variable
+                .then(|| ("COMPOSE_FILE".to_owned(), String::new())),
+        )
         .collect();
     Sources {
         files: files.to_vec(),
