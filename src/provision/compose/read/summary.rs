@@ -46,21 +46,24 @@ impl Project {
     pub fn merged_file(&self) -> Json {
         let mut file = Json::Object(to_json(&self.top).as_object().cloned().unwrap_or_default());
         let services =
-            self.services.iter().map(|(name, node)| (name.clone(), service_to_json(node)));
+            self.services.iter().map(|(name, node)| (name.clone(), self.service_to_json(node)));
         file["name"] = json!(self.name);
         file["services"] = Json::Object(services.collect());
         file
     }
-}
 
-/// An entry of `depends_on` from a list has no value, which the long form must have.
-fn service_to_json(node: &Node) -> Json {
-    let mut service = to_json(node);
-    let entries = service.get_mut("depends_on").and_then(Json::as_object_mut);
-    for entry in entries.into_iter().flat_map(|all| all.values_mut()).filter(|it| it.is_null()) {
-        *entry = json!({ "condition": "service_started" });
+    fn service_to_json(&self, node: &Node) -> Json {
+        let mut service = to_json(node);
+        if let Some(entries) = service.get_mut("depends_on").and_then(Json::as_object_mut) {
+            // The file lacks the services of other profiles.
+            entries.retain(|name, _| !self.inactive.contains(name));
+            // An entry from a list has no value, which the long form must have.
+            for entry in entries.values_mut().filter(|entry| entry.is_null()) {
+                *entry = json!({ "condition": "service_started" });
+            }
+        }
+        service
     }
-    service
 }
 
 fn to_json(node: &Node) -> Json {
