@@ -11,6 +11,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 const KEY: &str = "/mesoform/refused-machines";
+/// Their causes may differ, so the problem names several.
+const NAMED_MACHINES: usize = 3;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct JoinRefusal {
@@ -80,13 +82,15 @@ impl RefusedMachines {
             attempts.is_current(now)
                 && attempts.first.seconds_until(attempts.last) >= attempts.refusal.patience_seconds
         });
-        let (address, Attempts { refusal, .. }) = due.next()?;
-        let machines = match due.count() {
-            0 => format!("the machine {address} cannot join"),
-            others => format!("{} machines cannot join, such as {address}", others + 1),
-        };
-        let cause = format!("{machines}: {}", refusal.cause);
-        Some(Problem::new(Kind::Agent, JOIN_TOKEN, cause, &refusal.cure))
+        let named = Vec::from_iter(due.by_ref().take(NAMED_MACHINES));
+        let cure = &named.first()?.1.refusal.cure;
+        let mut causes = Vec::from_iter(named.iter().map(|(address, Attempts { refusal, .. })| {
+            format!("the machine {address} cannot join: {}", refusal.cause)
+        }));
+        if let others @ 1.. = due.count() {
+            causes.push(format!("further refused machines: {others}"));
+        }
+        Some(Problem::new(Kind::Agent, JOIN_TOKEN, causes.join("; "), cure))
     }
 }
 
@@ -131,6 +135,7 @@ mod tests {
         let mut machines = RefusedMachines::default();
         (1..100).for_each(|number| refuse(&mut machines, number, 0.0, 0));
         machines.remove(IpAddr::from([10, 0, 0, 1]));
-        assert_eq!(cause(&machines, 1).unwrap(), "19 machines cannot join, such as 10.0.0.2: no");
+        let named = [2, 3, 4].map(|last| format!("the machine 10.0.0.{last} cannot join: no; "));
+        assert_eq!(cause(&machines, 1).unwrap(), named.concat() + "further refused machines: 16");
     }
 }
