@@ -199,6 +199,8 @@ words! {
         Expel = "expel",
         /// The same, after a first `rotate` has stopped at that machine.
         LateExpel = "late-expel",
+        /// The operator switches a suspect machine off before expelling it, and it boots again.
+        ExpelOff = "expel-off",
         /// Replaces a machine that has a volume, and then wipes the volume.
         LoseVolume = "lose-volume",
         Revoke = "revoke",

@@ -19,6 +19,7 @@ const MACHINE_EPISODES: &[&[JoinKind]] = {
         &[Replace],
         &[Expel, Delete],
         &[LateExpel, Delete],
+        &[ExpelOff, Delete],
         &[LoseVolume],
     ]
 };
@@ -50,7 +51,15 @@ impl JoinKind {
         use JoinKind::*;
         matches!(
             self,
-            Join | HalfJoin | Drain | Reboot | Delete | Replace | Expel | LateExpel | LoseVolume
+            Join | HalfJoin
+                | Drain
+                | Reboot
+                | Delete
+                | Replace
+                | Expel
+                | LateExpel
+                | ExpelOff
+                | LoseVolume
         )
     }
 }
@@ -74,7 +83,7 @@ impl JoinHistory {
             let is_possible = match step.kind {
                 Join | HalfJoin => machine.is_none(),
                 Delete | Replace => machine.is_some(),
-                Drain | Reboot | Expel | LateExpel => {
+                Drain | Reboot | Expel | LateExpel | ExpelOff => {
                     matches!(machine, Some(Join | Replace | Drain))
                 }
                 LoseVolume => matches!(machine, Some(Join | Replace)),
@@ -82,7 +91,9 @@ impl JoinHistory {
                 _ => true,
             };
             match step.kind {
-                Join | HalfJoin | Replace | Drain | Expel | LateExpel => *machine = Some(step.kind),
+                Join | HalfJoin | Replace | Drain | Expel | LateExpel | ExpelOff => {
+                    *machine = Some(step.kind)
+                }
                 Delete => *machine = None,
                 Backup => has_backup = true,
                 _ => {}

@@ -144,8 +144,10 @@ impl Player<'_> {
         let is_restore = matches!(step.kind, Restore | DataLoss);
         // These steps end instances without a drain.
         let is_fault = is_restore
-            || matches!(step.kind, Delete | Replace | Reboot | Expel | LateExpel | LoseVolume)
-                && state == Some(State::Active);
+            || matches!(
+                step.kind,
+                Delete | Replace | Reboot | Expel | LateExpel | ExpelOff | LoseVolume
+            ) && state == Some(State::Active);
         let began = Instant::now();
         self.operator.play(step)?;
         let (ended, mut violations) = (Instant::now(), self.operator.check());
@@ -159,7 +161,7 @@ impl Player<'_> {
                 .push(Rule::ServedKeepsServing.broken(format!("{failures} requests have failed")));
         }
         // A successor would hide a late alert about a machine, and a restore may send one.
-        if matches!(step.kind, Delete | Expel | LateExpel) || is_restore || is_last {
+        if matches!(step.kind, Delete | Expel | LateExpel | ExpelOff) || is_restore || is_last {
             sleep(ALERT_TIME.saturating_sub(ended.elapsed()));
         }
         let mut alerts =

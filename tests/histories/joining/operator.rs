@@ -90,6 +90,14 @@ impl<'a> Operator<'a> {
                 self.command(&["rotate", "--yes", "--without", &name])?;
                 self.machines[index].state = State::Outside;
             }
+            JoinKind::ExpelOff => {
+                let document = self.document();
+                self.machines[index].host.shut_down();
+                self.command(&["rotate", "--yes", "--without", &name])?;
+                self.machines[index].host.boot();
+                self.machines[index].state = State::Outside;
+                self.end_token(&document)?;
+            }
             JoinKind::LoseVolume => self.lose_volume(index)?,
             JoinKind::Revoke | JoinKind::NewToken => {
                 let document = self.document();
