@@ -175,6 +175,11 @@ impl Host {
             .unwrap();
     }
 
+    /// A path as the host's processes see it, also below its mounts, such as `run`.
+    pub fn path_inside(&self, path: &str) -> PathBuf {
+        format!("/proc/{}/root/{path}", self.init().expect("the host has no power")).into()
+    }
+
     /// The ids of the tasks that run a web server on the host, whether or not the cluster knows them.
     #[track_caller]
     pub fn web_server_tasks(&self) -> Vec<String> {
