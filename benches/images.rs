@@ -46,9 +46,9 @@ fn main() {
     let cluster = rig.cluster(INVENTORY);
     cluster.up().expect_success();
 
+    let deploy = ["app", "deploy", "web.yml", "--push", "-i", "cluster.ini"];
     let with_mesoform = || {
-        let mut command =
-            rig.start_mesoform(&["app", "deploy", "web.yml", "--push", "-i", "cluster.ini"]);
+        let mut command = rig.start_mesoform_beside(laptop, &deploy);
         let mut memory = 0;
         while command.is_running() {
             memory = memory.max(peak_memory(&command.pid().to_string()));
@@ -86,7 +86,7 @@ fn main() {
 
     rig.slow_uplink(RATE);
     laptop.slow_uplink(RATE);
-    let [mut ours, mut pushing, mut saving, mut by_registry, mut by_ssh] =
+    let [mut ours, mut pushing, mut exporting, mut by_registry, mut by_ssh] =
         [(); 5].map(|()| Sample::default());
     let time = |sample: &mut Sample, work: &dyn Fn()| {
         build();
@@ -96,17 +96,18 @@ fn main() {
     };
     for _ in 0..runs(5) {
         time(&mut ours, &|| _ = with_mesoform());
-        time(&mut pushing, &|| drop(cluster.run(&["image", "push", "web"]).expect_success()));
-        time(&mut saving, &|| {
-            drop(rig.run("sh", &["-c", "docker save web >saved.tar"]).expect_success())
+        time(&mut pushing, &|| {
+            let push = ["image", "push", "web", "-i", "cluster.ini"];
+            rig.start_mesoform_beside(laptop, &push).wait(TIMEOUT).expect_success();
         });
+        time(&mut exporting, &|| drop(rig.mesoform(&deploy).expect_success()));
         time(&mut by_registry, &with_registry);
     }
     time(&mut by_ssh, &|| on_all(hosts, with_ssh));
     let mut table = Table::default();
     table.row("mesoform app deploy --push", &ours, "");
     table.row("  of which: image push", &pushing, "");
-    table.row("  of which: docker save", &saving, "");
+    table.row("the same with a remote engine", &exporting, "");
     table.row(
         "docker push, docker run on each host",
         &by_registry,

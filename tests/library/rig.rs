@@ -316,14 +316,14 @@ impl Rig {
         run(&mut self.mesoform_command(arguments), limit)
     }
 
-    /// Runs mesoform in the network of a host, whose [lent engine](Host::lend_engine) then shares its loopback.
+    /// Starts mesoform in the network of a host, whose [lent engine](Host::lend_engine) then shares its loopback.
     #[track_caller]
-    pub fn mesoform_beside(&self, host: &Host, arguments: &[&str]) -> Run {
+    pub fn start_mesoform_beside(&self, host: &Host, arguments: &[&str]) -> Running {
         let init = host.init().expect("the host has no power").to_string();
         let mut command = Command::new("nsenter");
         command.args(["-t", &init, "-n", "--"]).arg(binary::tested()).args(arguments);
         self.use_own_home(&mut command);
-        run(&mut command, MESOFORM_TIMEOUT)
+        Running::start(&mut command)
     }
 
     /// Starts mesoform without waiting.

@@ -79,7 +79,8 @@ fn engine_exports_only_missing_layers(
             "{engine} images --digests --format '{{{{.Repository}}}} {{{{.Tag}}}} {{{{.Digest}}}} {{{{.ID}}}}' | sort"
         );
         let (images, before) = (laptop.run(&list).expect_success(), loopback_bytes());
-        let run = rig.mesoform_beside(laptop, &["image", "push", "shop/web", "-i", "cluster.ini"]);
+        let arguments = ["image", "push", "shop/web", "-i", "cluster.ini"];
+        let run = rig.start_mesoform_beside(laptop, &arguments).wait(PATIENCE);
         let digest = digest(run.expect_success().expect_output(outcome));
         assert!(!has_called("save"));
         assert_eq!(laptop.run(&list).text(), images.text());
