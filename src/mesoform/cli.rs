@@ -570,6 +570,9 @@ pub fn parse(args: impl Iterator<Item = OsString>) -> Result<Cli, clap::Error> {
     if let Some(service) = service {
         args.insert(1, service);
     }
+    if let Some(command) = ServiceCommand::parse_alone(&args) {
+        return Ok(Cli { command: Command::Service(command) });
+    }
     docker_habits::rewrite(&mut args)?;
     let mut cli = Cli::command();
     if short_help::is_wanted(&args) {

@@ -1,6 +1,7 @@
 //! The hidden commands that run the processes of a cluster. They need Linux.
 
-use clap::{Args, Subcommand};
+use clap::{Args, FromArgMatches as _, Subcommand};
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 #[derive(Debug, Subcommand)]
@@ -35,6 +36,15 @@ pub enum ServiceCommand {
     /// Do nothing, to hold the network of a pod (used by the agent)
     #[command(hide = true)]
     Pause,
+}
+
+impl ServiceCommand {
+    /// Parses a line without the description of all other commands, whose 2 MiB the process would keep.
+    /// `None` for other commands, and for errors.
+    pub(super) fn parse_alone(args: &[OsString]) -> Option<Self> {
+        let commands = Self::augment_subcommands(clap::Command::new("mesoform"));
+        Self::from_arg_matches(&commands.try_get_matches_from(args).ok()?).ok()
+    }
 }
 
 #[derive(Debug, Args)]
