@@ -23,12 +23,11 @@ impl Session {
     ) -> Result<Reply> {
         self.require_lock()?;
         let names: Vec<String> = units.iter().map(|unit| unit.name.clone()).collect();
-        let statuses = self.machine.units(&names)?;
+        let (statuses, pause) = self.check_before_change(&names)?;
         let mut wave = self.plan_wave(units, &statuses, restart)?;
         self.begin_wave(&wave, &statuses)?;
         let since = Instant::now();
         loop {
-            let check_start = Instant::now();
             let statuses = self.machine.units(&names)?;
             for progress in wave.update(&statuses) {
                 self.report_progress(progress)?;
@@ -40,7 +39,7 @@ impl Session {
                 let (unit, status) = (&waiting.unit, &waiting.last_status);
                 return Err(self.timeout_error(unit, status, since.elapsed()));
             }
-            self.pause_after(check_start)?;
+            self.pause(pause)?;
         }
     }
 
@@ -51,13 +50,13 @@ impl Session {
         };
         // Stop inactive units as well, since they may be about to start again. Skip units that are
         // not loaded, since `systemctl stop` fails for them.
-        let loaded_units: Vec<String> = loaded(&self.machine.units(&units)?);
+        let (statuses, pause) = self.check_before_change(&units)?;
+        let loaded_units: Vec<String> = loaded(&statuses);
         if !loaded_units.is_empty() {
             self.machine.control_units(UnitCommand::Stop, &loaded_units)?;
         }
         let since = Instant::now();
         loop {
-            let check_start = Instant::now();
             let statuses = self.machine.units(&loaded_units)?;
             let Some((unit, status)) = statuses.iter().find(|(_, status)| is_running(status))
             else {
@@ -66,7 +65,7 @@ impl Session {
             if since.elapsed() >= limit {
                 return Err(self.timeout_error(unit, status, since.elapsed()));
             }
-            self.pause_after(check_start)?;
+            self.pause(pause)?;
         }
     }
 
@@ -141,13 +140,23 @@ impl Session {
         self.machine.journal(unit, JOURNAL_LINES).unwrap_or_default()
     }
 
-    /// Sleeps for three times the duration of the last check, so that the checks leave the CPU of a slow host to its
-    /// services. Fails if the connection has ended.
-    fn pause_after(&self, check_start: Instant) -> Result<()> {
+    /// Also returns the pause between later checks: three times the duration of this one, so that they leave the CPU of a
+    /// slow host to its services. Later checks compete with the starting services, and say nothing about the host.
+    fn check_before_change(
+        &self,
+        units: &[String],
+    ) -> Result<(BTreeMap<String, UnitStatus>, Duration)> {
+        let start = Instant::now();
+        let statuses = self.machine.units(units)?;
+        Ok((statuses, (start.elapsed() * 3).clamp(MIN_PAUSE, MAX_PAUSE)))
+    }
+
+    /// Fails if the connection has ended.
+    fn pause(&self, duration: Duration) -> Result<()> {
         if self.input.is_closed() {
             return Err(ApplyError::Closed);
         }
-        std::thread::sleep((check_start.elapsed() * 3).clamp(MIN_PAUSE, MAX_PAUSE));
+        std::thread::sleep(duration);
         Ok(())
     }
 }
