@@ -3,9 +3,9 @@ PATH=$PATH:/usr/sbin:/usr/bin:/sbin:/bin
 
 # networks ENGINE TEMPLATE: each network of a container engine, with the subnets that the template prints.
 networks() {
-  for name in $(timeout 10 "$1" network ls --format '{{.Name}}'); do
-    echo "network $name $(timeout 10 "$1" network inspect --format "$2" "$name")"
-  done
+  ids=$(timeout 10 "$1" network ls -q)
+  # shellcheck disable=SC2086
+  [ -z "$ids" ] || timeout 10 "$1" network inspect --format "network {{.Name}} $2" $ids
 }
 
 # The test device ends with its namespace.
