@@ -14,8 +14,11 @@ use crate::commands::session::Session;
 use crate::exit::{CommandError, Exit};
 use anyhow::{Context as _, bail, ensure};
 use futures::FutureExt as _;
+use mesoform_api::Route as _;
 use mesoform_api::releases::CommandRequest;
+use mesoform_api::routes::ListImages;
 use mesoform_compose::{Project, Remarks, translate};
+use mesoform_oci::Tag;
 use mesoform_transport::shell_word;
 use std::io::IsTerminal as _;
 use std::time::Duration;
@@ -108,7 +111,7 @@ pub async fn run(files: &Files, api: &ApiOptions, args: ComposeRunArgs) -> anyho
     Ok(exit)
 }
 
-/// Under Compose, the command would get the image of the last `build`, and the variables of `--env-file`.
+/// Under Compose, the command would get the image of the file or of the last `build`, and the variables of `--env-file`.
 async fn check_deployed(
     project: &Deployed,
     name: &str,
@@ -128,17 +131,14 @@ async fn check_deployed(
         difference =
             other.map(|(key, _)| format!("its value of {key} is not the one of --env-file"));
     }
-    let built =
-        translation.images.iter().find(|(_, it)| it.build.is_some() && it.apps.contains(&own.id));
-    if let Some((image, _)) = built {
-        // This machine may have no engine.
-        let created = engine::find(image).await.ok().flatten().and_then(|it| it.created);
-        let time = |text: &str| text.parse::<jiff::Timestamp>().ok();
-        if created
-            .as_deref()
-            .and_then(time)
-            .zip(time(version))
-            .is_some_and(|(built, deployed)| built > deployed)
+    if let Some((image, usage)) =
+        translation.images.iter().find(|(_, it)| it.apps.contains(&own.id))
+    {
+        let deployed = app.image.as_deref().unwrap_or_default();
+        if !is_same_name(image, deployed) {
+            difference = Some(format!("it does not have the image {image}, which the file names"));
+        } else if usage.build.is_some()
+            && has_later_build(session, image, deployed, version).await?
         {
             difference = Some(format!("this machine has a later build of {image}"));
         }
@@ -149,6 +149,32 @@ async fn check_deployed(
     bail!(
         "`run` uses the deployed version of {name}, but {difference}; nothing was run. {up} deploys it, after the migrations in `depends_on`. For the deployed version, use `exec` or {of_app}"
     )
+}
+
+/// The cluster adds a digest to the names of images, and its own registry to those that it stores.
+fn is_same_name(in_file: &str, deployed: &str) -> bool {
+    match in_file.split_once('@') {
+        Some((_, digest)) => deployed.ends_with(digest),
+        None => Tag::parse(in_file) == deployed.split('@').next().and_then(Tag::parse),
+    }
+}
+
+async fn has_later_build(
+    session: &Session,
+    name: &str,
+    deployed: &str,
+    version: &str,
+) -> anyhow::Result<bool> {
+    // This machine may have no engine.
+    let Some(local) = engine::find(name).await.ok().flatten() else { return Ok(false) };
+    let times = local.built_at().zip(version.parse::<jiff::Timestamp>().ok());
+    if times.is_none_or(|(built, deployed)| built <= deployed) {
+        return Ok(false);
+    }
+    let id = local.id.trim_start_matches("sha256:");
+    let stored = session.client.ask(ListImages.call()).await?.images;
+    let mut running = stored.iter().filter(|it| deployed.ends_with(&it.digest));
+    Ok(!running.any(|it| it.ids.iter().any(|stored| stored.ends_with(id))))
 }
 
 /// Ends when a file or a pipe has its first byte, or its end.

@@ -37,7 +37,10 @@ pub struct LocalImage {
     pub architecture: String,
     /// The time of its build, in RFC 3339.
     #[serde(default)]
-    pub created: Option<String>,
+    created: Option<String>,
+    /// Only Docker has it.
+    #[serde(default)]
+    metadata: serde_json::Value,
     #[serde(default)]
     pub config: serde_json::Value,
     /// Podman has it here.
@@ -155,6 +158,12 @@ pub async fn build(
 }
 
 impl LocalImage {
+    /// When it got its name. A build from the cache keeps the time of the first build, and only tags the image again.
+    pub fn built_at(&self) -> Option<jiff::Timestamp> {
+        let times = [self.created.as_deref(), self.metadata["LastTagTime"].as_str()];
+        times.into_iter().filter_map(|time| time?.parse().ok()).max()
+    }
+
     /// The list of an archive's parts comes last, so it goes to a temporary file.
     pub async fn save(&self, name: &str) -> anyhow::Result<Archive> {
         let file = tempfile::tempfile()
