@@ -227,10 +227,11 @@ fn project_keeps_its_image_its_data_and_its_backups_long() {
     deploy(rig, cluster, pushed, &[])
         .expect_output("stores another debian:12")
         .expect_output("/own/seed: unchanged");
-    let failing = "{name: job, services: {job: {image: 'debian:12', command: 'false', restart: 'no', profiles: [x]}}}";
+    let failing = "{name: job, services: {job: {image: 'debian:12', command: [sh, -c, exit 3], restart: 'no', profiles: [x]}}}";
     deploy(rig, cluster, failing, &["--service", "job"])
         .expect_problem()
         .expect_output("has failed on h1, and is not restarted");
+    run("compose -p job ps -a").expect_output("Exited (3)");
 
     let never = "services: {web: {image: example/webapp:v1, pull_policy: never}}";
     deploy(rig, cluster, never, &[]).expect_refused().expect_output("its pull_policy is never");

@@ -95,8 +95,15 @@ fn rows_of(project: &Deployed, service: &Service, url: Option<&String>) -> Vec<R
     if !service.app.instances().is_empty() {
         return service.instances().into_iter().map(of_instance).collect();
     }
+    if service.app.state == AppState::Failing && service.app.wanted == 0 {
+        let message = service.app.last_failure.as_ref().map(|failure| &failure.message);
+        let words = message.and_then(|it| it.split_once("exited with status "));
+        let exit_code = words.and_then(|(_, it)| it.split(' ').next()?.parse().ok()).unwrap_or(1);
+        let status = format!("Exited ({exit_code})");
+        return vec![Row { state: "exited", status, exit_code, ..common }];
+    }
     let (state, status) = match service.app.state {
-        AppState::Finished => ("exited", "Finished"),
+        AppState::Finished => ("exited", "Exited (0)"),
         AppState::Suspended => ("exited", "Stopped"),
         AppState::Failing => ("restarting", "Restarting"),
         AppState::Idle => ("created", "Idle"),
