@@ -2,6 +2,7 @@
 //! same files, variables and names, or mesoform has refused it. `differences.md` lists what may differ.
 //! Both get the same lines; `lines.rs` also compares what the everyday lines print.
 
+mod habits;
 mod lines;
 mod project;
 
@@ -32,6 +33,10 @@ enum Step {
     OtherCheckout,
     StopAndStart,
     Restart,
+    Down,
+    StopAll,
+    BuildAndRun,
+    LaptopCheckouts,
 }
 
 #[derive(Clone, Copy)]
@@ -96,6 +101,8 @@ fn compare(story: &str, seeds: Range<u64>) {
             OtherCheckout,
             StopAndStart,
             Restart,
+            Down,
+            StopAll,
         ];
         steps.shuffle(&mut StdRng::seed_from_u64(seed / 2));
         let random = &mut StdRng::seed_from_u64(seed);
@@ -111,11 +118,17 @@ fn compare(story: &str, seeds: Range<u64>) {
         both.deploy(both.project.clone());
         both.compose("up -d seed").expect_success();
         both.compare();
-        for step in steps.into_iter().skip(seed as usize % 2).step_by(2) {
+        both.expect_output_of_both("logs seed", "seeded");
+        both.expect_output_of_both("ps -a seed", "Exited (0)");
+        let mut steps = Vec::from_iter(steps.into_iter().skip(seed as usize % 2).step_by(2));
+        for step in [BuildAndRun, LaptopCheckouts] {
+            steps.insert(random.random_range(0..=steps.len()), step);
+        }
+        for step in steps {
             let service = random.random_range(0..both.project.services.len());
             rig.log(&format!("seed {seed}: {step:?} of service {service}"));
             both.write(service, step);
-            both.perform(step, service);
+            both.perform(step, service, random);
             both.compare();
         }
         both.compose("down").expect_success();
@@ -125,12 +138,15 @@ fn compare(story: &str, seeds: Range<u64>) {
 }
 
 impl Comparison<'_> {
-    fn perform(&mut self, step: Step, index: usize) {
+    fn perform(&mut self, step: Step, index: usize, random: &mut StdRng) {
         let mut next = self.project.clone();
         let service = &mut next.services[index];
         match step {
             Step::Crash | Step::Reboot => return self.interrupt(step, index),
             Step::OtherCheckout => return self.deploy_other_checkout(),
+            Step::LaptopCheckouts => return self.work_from_laptop_checkouts(index, random),
+            Step::Down | Step::StopAll => return self.end_and_start_project(step == Step::Down),
+            Step::BuildAndRun => return self.build_and_run(index),
             Step::StopAndStart | Step::Restart => {
                 let lines =
                     if step == Step::Restart { &["restart"][..] } else { &["stop", "start"] };
@@ -194,18 +210,24 @@ impl Comparison<'_> {
     }
 
     fn mesoform(&self, folder: &str, line: &str) -> Run {
-        let start = ["compose", "--project-directory", folder];
-        self.cluster.run(&Vec::from_iter(start.into_iter().chain(line.split(' '))))
+        self.mesoform_after(&self.project.values.before("compose"), folder, line)
     }
 
-    /// It has none of the choices, which the cluster remembers. Then it lacks `.env`.
+    /// `start` has variables, the word `compose`, and options.
+    fn mesoform_after(&self, start: &str, folder: &str, line: &str) -> Run {
+        let inventory = self.cluster.inventory().display().to_string();
+        let program = format!("compose() {{ $MESOFORM_BIN compose -i {inventory} \"$@\"; }}");
+        self.rig.run("bash", &["-c", &format!("{program}; cd {folder} && {start} {line}")])
+    }
+
+    /// It has none of the choices, which the cluster remembers. Then it lacks the values.
     fn deploy_other_checkout(&self) {
         let folder = format!("colleague/{}", self.project.name);
         Project { choices: serde_json::json!({}), ..self.project.clone() }
             .write(&self.rig.dir().join(&folder));
         self.deploy_from(&folder).expect_no_output("--allow");
-        fs::remove_file(self.rig.dir().join(&folder).join(".env")).unwrap();
-        self.deploy_from(&folder);
+        drop(fs::remove_file(self.rig.dir().join(&folder).join(".env")));
+        self.mesoform_after("compose", &folder, "up -d");
     }
 
     fn interrupt(&mut self, step: Step, index: usize) {
@@ -230,6 +252,10 @@ impl Comparison<'_> {
                 }
                 starts(side).iter().filter(|it| !before.contains(it)).count() == before.len()
             });
+        }
+        if step == Step::Crash {
+            let line = format!("logs --tail 50 {}", self.project.services[index].name);
+            self.expect_output_of_both(&line, "last words");
         }
         let names = host_names(self);
         if names != names_before {
@@ -320,6 +346,7 @@ impl Comparison<'_> {
     }
 
     fn compose(&self, arguments: &str) -> Run {
-        self.laptop.run(&format!("cd /srv/{} && docker-compose {arguments}", self.project.name))
+        let start = self.project.values.before("docker-compose");
+        self.laptop.run(&format!("cd /srv/{} && {start} {arguments}", self.project.name))
     }
 }

@@ -18,7 +18,29 @@ const MOUNTS: [&str; 8] = [
     "./texts:/m/texts:ro",
     "/srv/OWN:/m/host",
 ];
-const COMMAND: &str = "trap 'exit 0' TERM; echo $$ROLE | serve 80 & until rm /tmp/crash 2>/dev/null; do sleep 0.3; done; exit 1";
+const COMMAND: &str = "trap 'rm /tmp/ask 2>/dev/null && test $$NEEDS && sleep 2 && echo $$(timeout 3 wget -qO- $$NEEDS) >/m/last/answer; exit 0' TERM
+    echo $$ROLE | serve 80 & until rm /tmp/crash 2>/dev/null; do sleep 0.3; done; echo last words; exit 1";
+
+/// Where the deployments get the values of their variables.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum Values {
+    /// `.env`
+    DefaultFile,
+    /// A pipeline exports them.
+    Environment,
+    NamedFile,
+}
+
+impl Values {
+    /// The start of a line that gives the values to `program`.
+    pub fn before(self, program: &str) -> String {
+        match self {
+            Self::DefaultFile => program.to_owned(),
+            Self::Environment => format!("GREETING=hello {program}"),
+            Self::NamedFile => format!("{program} --env-file production.env"),
+        }
+    }
+}
 
 #[derive(Debug, Clone)]
 pub struct Project {
@@ -30,12 +52,15 @@ pub struct Project {
     /// Its `x-mesoform`.
     pub choices: Value,
     pub text: usize,
+    pub values: Values,
+    /// The number of the service that depends on the other one.
+    pub dependent: usize,
 }
 
 #[derive(Debug, Clone)]
 pub struct Service {
     pub name: String,
-    is_built: bool,
+    pub is_built: bool,
     restart: Option<&'static str>,
     alias: Option<String>,
     pub mounts: Vec<&'static str>,
@@ -66,6 +91,9 @@ impl Project {
             state_folder: "state".into(),
             choices: json!({}),
             text: 1,
+            values: [Values::DefaultFile, Values::Environment, Values::NamedFile]
+                [seed as usize % 3],
+            dependent: random.random_range(0..2),
         }
     }
 
@@ -85,12 +113,13 @@ impl Project {
     pub fn write(&self, folder: &Path) {
         let dockerfile = "FROM debian:12\nCOPY copied /copied\nRUN mkdir -p /m/own && echo image >/m/own/first\n";
         let (text, compose) = (format!("text {}\n", self.text), format!("{:#}", self.file()));
+        let values = if self.values == Values::DefaultFile { ".env" } else { "production.env" };
         for (name, content, is_replaced) in [
             ("compose.yaml", compose.as_str(), true),
             ("texts/text", &text, true),
             ("image/copied", &text, true),
             ("image/Dockerfile", dockerfile, false),
-            (".env", "GREETING=hello\n", false),
+            (values, "GREETING=hello\n", false),
             ("config/app.yaml", "a: 1\n", false),
             ("settings.ini", "a=1\n", false),
         ] {
@@ -104,22 +133,25 @@ impl Project {
     }
 
     fn file(&self) -> Value {
-        let seed = json!({ "image": "debian:12", "restart": self.seed_policy, "command": ["sh", "-c", "echo once >>/shared/seeded"], "volumes": ["shared:/shared"] });
-        let mut file = json!({ "name": self.name, "services": { "seed": seed }, "volumes": { "shared": {} }, "x-mesoform": self.choices });
+        let seed = json!({ "image": "debian:12", "restart": self.seed_policy, "command": ["sh", "-c", "echo once >>/shared/seeded; echo seeded"], "volumes": ["shared:/shared"] });
+        let mut file = json!({ "name": self.name, "services": { "seed": seed }, "volumes": { "shared": {}, "last": {} }, "x-mesoform": self.choices });
         for (index, it) in self.services.iter().enumerate() {
             let own = format!("{}-{index}", self.name);
-            let mounts = Vec::from_iter(
+            let mut mounts = Vec::from_iter(
                 it.mounts
                     .iter()
                     .map(|it| it.replace("STATE", &self.state_folder).replace("OWN", &own)),
             );
+            let needs = (index == self.dependent).then(|| &self.services[1 - index].name);
+            mounts.extend(needs.map(|_| "last:/m/last".to_owned()));
             let mut service = json!({
                 "image": if it.is_built { &self.name } else { "debian:12" },
                 "build": it.is_built.then_some("image"),
                 "command": ["sh", "-c", COMMAND],
                 "restart": it.restart,
                 "scale": it.replicas,
-                "environment": { "ROLE": index, "RELEASE": it.release, "GREETING": "${GREETING}" },
+                "environment": { "ROLE": index, "RELEASE": it.release, "GREETING": "${GREETING}", "NEEDS": needs.map_or("", String::as_str) },
+                "depends_on": needs.as_slice(),
                 "networks": { "default": { "aliases": it.alias.as_slice() } },
                 "labels": { "role": own },
                 "volumes": mounts,
