@@ -304,7 +304,11 @@ impl Check<'_> {
         }
         let since = item.since.max(self.app.version);
         let waited = self.age(item.offers.last_used_at.map_or(since, |at| at.max(since)));
-        (waited > MAX_WAIT_SECONDS).then(|| {
+        // Waiting brings no volume back. In a deployment, the master's list may be older than a new volume.
+        let is_lost = |it: &Instance| it.is_active() && self.view.lacks_volumes(it);
+        let is_hopeless = self.deployment().is_none()
+            && self.view.state.stopped_of(&self.app.id).any(|it| is_lost(it));
+        (waited > MAX_WAIT_SECONDS || is_hopeless).then(|| {
             let (share, reason) = (self.share(item.count), self.view.reason(&item, self.now));
             format!("{share} could not be launched for {waited:.0} s: {reason}")
         })

@@ -155,8 +155,11 @@ fn an_instance_on_a_drained_host_waits_for_its_neighbours_for_a_limited_time() {
 #[test]
 fn a_lost_volume_is_only_replaced_after_a_wipe() {
     let mut simulation = with_database(1);
-    simulation.agent_lost(0).agents[0].reserved = Resources::new();
-    simulation.agent_back_with_new_id(0).wait(600.0).settle().expect_launches(1);
+    simulation.agent_lost(0).wait(60.0).agents[0].reserved = Resources::new();
+    simulation.agent_back_with_new_id(0).wait(5.0).settle();
+    let now = simulation.now();
+    assert_eq!(simulation.core.view(now).app_problems(now.wall).count(), 1);
+    simulation.wait(600.0).settle().expect_launches(1);
     assert!(
         simulation.reason().contains("the agent does not have them"),
         "{}",

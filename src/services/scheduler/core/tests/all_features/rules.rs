@@ -156,6 +156,7 @@ impl<'a> Rules<'a> {
             self.check_room(app, &mut history, cluster, &view);
             self.check_service(app, &mut history, cluster, &view);
             self.check_uniqueness(app, cluster);
+            self.check_lost_volumes(app, &view, cluster.now().wall);
             self.check_commands(app, cluster);
             self.check_canary(app, &mut history, &view);
             self.check_release(app, &mut history, cluster, &view);
@@ -388,6 +389,16 @@ impl<'a> Rules<'a> {
                 "another app takes the room of a replacement",
                 format!("{} on h{}", app.id, agent + 1),
             );
+        }
+    }
+
+    fn check_lost_volumes(&mut self, app: &App, view: &View, now: Timestamp) {
+        let waiting = view.waiting_in_queue(&app.id, now);
+        if waiting.is_some_and(|it| it.reason.contains("the agent does not have them"))
+            && view.state.apps.get(&app.id).is_some_and(|it| view.should_serve(it))
+            && view.app_problem(&app.id, now).is_none()
+        {
+            self.report("an app waits for a lost volume, and has no problem", &app.id);
         }
     }
 
