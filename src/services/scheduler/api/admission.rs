@@ -41,7 +41,7 @@ pub async fn check_content(
             if store.lacks(digest, is_image).await {
                 let name = app.job_name().unwrap_or(app.id.as_str());
                 return Err(Refusal::Conflict(format!(
-                    "the image or the files of this version of {name} were pruned; nothing was changed. Deploy them again"
+                    "the image or the files of this version of {name} were pruned, or left out of a restored backup; nothing was changed. Deploy them again"
                 )));
             }
         }
