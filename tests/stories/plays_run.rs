@@ -214,6 +214,8 @@ fn long_loops_stop_after_their_current_item(rig: &Rig, h1: &Host) {
         while [ $(ps -o ppid= -p $PPID) = $sshd ]; do sleep 0.02; done
         {% endif %}
       loop: '{{ range(1000) | list }}'
+      notify: reload
+  handlers: [{name: reload, ping: {}}]
 ";
     fs::write(rig.dir().join("loop.yml"), playbook).unwrap();
     let binary = std::env::var("MESOFORM_BIN").unwrap();
@@ -224,7 +226,10 @@ fn long_loops_stop_after_their_current_item(rig: &Rig, h1: &Host) {
         play.stdout().contains("(item=4)")
     });
     rig.run("sh", &["-c", &format!("kill -INT {}", play.pid())]).expect_success();
-    play.wait(TIMEOUT).expect_code(130).expect_output("may still run:\n  h1: shell");
+    play.wait(TIMEOUT)
+        .expect_code(130)
+        .expect_output("may still run:\n  h1: shell")
+        .expect_output("will not notify them: reload");
     eventually("the host is unlocked", TIMEOUT, || {
         !h1.run("pgrep -f 'apply --sessio[n]'").success()
     });

@@ -60,7 +60,7 @@ pub trait Hosts: Sync {
         user: Option<Become>,
     ) -> Result<Map<String, Value>, Unreachable>;
 
-    /// Receives the names of the handlers that a host has yet to run, after each of its tasks.
+    /// Receives the names of the handlers that a host has yet to run, with those that its current task may notify.
     fn set_pending_handlers(&self, _host: &str, _names: Vec<String>) {}
 
     /// Closes a connection, for example after a reboot. The next call opens a new one.

@@ -17,6 +17,7 @@ use crate::words::RAW;
 use crate::{Dialect, Task};
 use mesoform_modules::text_of;
 use serde_json::{Map, Value, json};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Runs the tasks of a segment until one must wait for other hosts or for the operator's machine,
@@ -295,14 +296,8 @@ impl Interpreter<'_> {
         if let Some(handler) = state.cursor.handler().filter(|_| at.is_handler) {
             state.notified.remove(&handler);
         }
-        let marked = state
-            .notified
-            .iter()
-            .filter_map(|at| program.tasks.get(*program.handlers.get(*at)?)?.name.clone());
-        self.hosts.set_pending_handlers(
-            &self.segment.host,
-            state.notifications.iter().cloned().chain(marked).collect(),
-        );
+        self.report_pending_handlers(BTreeSet::new());
+        let state = &mut self.segment.state;
         state.progress = Default::default();
         if is_fatal && state.fatal_error.is_none() {
             let rescued_by = state.cursor.rescuing_block(&program);

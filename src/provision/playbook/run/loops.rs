@@ -30,12 +30,18 @@ impl Interpreter<'_> {
     ) -> std::result::Result<TaskResult, Stop> {
         let has_items = false;
         let Some(loop_spec) = &task.loop_spec else {
+            self.expect_notifications(task, std::iter::once(Arc::clone(scope)));
             let result = self.run_item(task, at, scope)?;
             return Ok(self.task_result(task, result, has_items));
         };
         if self.segment.state.progress.items.is_none() {
             match self.loop_items(task, loop_spec, scope) {
-                Ok(LoopItems::Found(items)) => self.segment.state.progress.items = Some(items),
+                Ok(LoopItems::Found(items)) => {
+                    let scope_of =
+                        |(index, item)| scope.with(loop_vars(loop_spec, &items, index, item));
+                    self.expect_notifications(task, items.iter().enumerate().map(scope_of));
+                    self.segment.state.progress.items = Some(items);
+                }
                 Ok(LoopItems::Skipped(result)) => {
                     return Ok(self.task_result(task, result, has_items));
                 }

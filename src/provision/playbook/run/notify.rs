@@ -29,6 +29,38 @@ impl Interpreter<'_> {
         }
     }
 
+    /// An interrupted task may have changed the host, so its handlers count as pending while it runs.
+    /// `scopes` are those of its items.
+    pub(super) fn expect_notifications(
+        &self,
+        task: &Task,
+        scopes: impl Iterator<Item = Arc<Scope>>,
+    ) {
+        if task.notify.is_empty() {
+            return;
+        }
+        let has_templates = task.notify.iter().any(|name| is_template(&text_of(name)));
+        let mut expected = BTreeSet::new();
+        for scope in scopes.take(if has_templates { usize::MAX } else { 1 }) {
+            for name in &task.notify {
+                match scope.render(name).unwrap_or_else(|_| name.clone()) {
+                    Value::Array(names) => expected.extend(names.iter().map(text_of)),
+                    one => expected.extend([text_of(&one)]),
+                }
+            }
+        }
+        self.report_pending_handlers(expected);
+    }
+
+    /// Passes on the names of the notified handlers, together with `names`.
+    pub(super) fn report_pending_handlers(&self, mut names: BTreeSet<String>) {
+        let (state, program) = (&self.segment.state, &self.segment.program);
+        let name_of = |at: &usize| program.tasks.get(*program.handlers.get(*at)?)?.name.clone();
+        names.extend(state.notifications.iter().cloned());
+        names.extend(state.notified.iter().filter_map(name_of));
+        self.hosts.set_pending_handlers(&self.segment.host, names.into_iter().collect());
+    }
+
     /// In old playbooks, returns a warning if a task with `ignore_errors` has changed something and
     /// failed. Only Ansible 1.9 ran the handlers of such a task.
     pub(super) fn warning_about_failure(

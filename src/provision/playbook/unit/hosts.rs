@@ -38,6 +38,9 @@ pub struct TestHosts {
     pub calls_per_request: Option<usize>,
     /// The number of calls in each request of [`Hosts::run_task`] and [`Hosts::run_items`].
     pub requests: Mutex<Vec<usize>>,
+    pub pending_handlers: Mutex<Vec<String>>,
+    /// What an interruption during each call of [`Hosts::run_task`] would name.
+    pub handlers_during_calls: Mutex<Vec<Vec<String>>>,
 }
 
 impl TestHosts {
@@ -60,6 +63,8 @@ impl TestHosts {
         let sent = serde_json::to_string(&call).unwrap();
         let mut call: Call = serde_json::from_str(&sent).unwrap();
         self.received.lock().unwrap().push(sent);
+        let pending = self.pending_handlers.lock().unwrap().clone();
+        self.handlers_during_calls.lock().unwrap().push(pending);
         call.predicted = self.predicted.lock().unwrap().remove(&target.host).unwrap_or_default();
         let (mut result, predicted) = worker.run(call, user.as_ref());
         self.workers.lock().unwrap().insert(target.host.clone(), worker);
@@ -96,6 +101,10 @@ impl Hosts for TestHosts {
             }
         }
         Box::new(results.into_iter())
+    }
+
+    fn set_pending_handlers(&self, _: &str, names: Vec<String>) {
+        *self.pending_handlers.lock().unwrap() = names;
     }
 
     fn lookahead_time(&self) -> Duration {

@@ -139,7 +139,7 @@ const KEYWORDS: &[&[&str]] = &[
     &["failed_when: item == 2", "failed_when: false", "failed_when: missing"],
     &["ignore_errors: true", "ignore_errors: '{{ item == 1 }}'"],
     &["no_log: true", "no_log: '{{ item == 2 }}'"],
-    &["notify: handler"],
+    &["notify: handler", "notify: '{{ [\"handler\"] if item > 1 else [] }}'"],
     &["check_mode: '{{ item == 1 }}'"],
     &["environment: {NUMBER: '{{ item }}'}"],
     &["remote_user: 'user{{ item // 2 }}'"],
@@ -174,6 +174,10 @@ fn events(site: &Site, host: &str, options: &RunOptions, test_hosts: TestHosts) 
     let test_hosts = TestHosts { modify_result: Some(modify_result), ..test_hosts };
     let mut reports = json!(site.run_on(host, options.clone(), &test_hosts).reports);
     remove_times(&mut reports);
+    if reports.to_string().contains("\"notified\"") {
+        let pending = test_hosts.handlers_during_calls.lock().unwrap();
+        assert!(pending.iter().all(|names| names == &["handler"]), "Ctrl-C would name {pending:?}");
+    }
     let files =
         ["log", "log2", "log3", "0", "1", "2"].map(|name| fs::read_to_string(out.join(name)).ok());
     let targets = format!("{:?}", test_hosts.targets.lock().unwrap());
