@@ -25,6 +25,7 @@ variable "settings" {
     mesoform_overlay    = "yes"
     mesoform_expose     = "labelled"
     mesoform_host_ports = "cluster"
+    mesoform_task_swap  = "no"
     mesoform_domain     = "example.com"
   }
 }
