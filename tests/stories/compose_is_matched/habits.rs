@@ -2,10 +2,11 @@
 
 use super::project::{ANONYMOUS, Project, Values};
 use super::{Comparison, PATIENCE, Side};
-use mesoform_tests::{Run, eventually};
+use mesoform_tests::{Run, eventually, with_background};
 use rand::prelude::*;
 use rand::rngs::StdRng;
 use std::fs;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// What a developer's checkout has for `docker compose up` on the laptop.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -94,12 +95,31 @@ impl Comparison<'_> {
         self.build_and_try_run(&next, index);
         let earlier = next.clone();
         next.text += 1;
+        self.deploy_beside_other_builds(&next, index);
         self.deploy(next);
         self.build_and_try_run(&earlier, index);
         let deployed = self.project.clone();
         let run = self.build_and_try_run(&deployed, index);
         if deployed.services[index].is_built {
             run.expect_success();
+        }
+    }
+
+    /// Pipelines share an engine, and give their images the same name.
+    fn deploy_beside_other_builds(&mut self, next: &Project, index: usize) {
+        let (name, laptop) = (&next.name, self.laptop);
+        next.write(&self.rig.dir().join(name));
+        let build_earlier_files = |stopped: &AtomicBool| {
+            while !stopped.load(Ordering::Relaxed) {
+                laptop
+                    .run(&format!("docker build -q -t {name} /srv/{name}/image"))
+                    .expect_success();
+            }
+        };
+        let (deployment, ()) = with_background(build_earlier_files, || self.deploy_from(name));
+        let texts = self.in_each(Side::Mesoform, index, "cat /copied");
+        if deployment.success() && texts.iter().any(|it| *it != format!("text {}\n", next.text)) {
+            self.differences.insert(format!("{name}: `up` has deployed another build: {texts:?}"));
         }
     }
 

@@ -205,7 +205,6 @@ impl Comparison<'_> {
     }
 
     fn deploy_from(&self, folder: &str) -> Run {
-        self.laptop.lend_engine(self.rig.dir(), "docker");
         self.mesoform(folder, "up -d --remove-orphans --wait-timeout 100")
     }
 
@@ -215,6 +214,7 @@ impl Comparison<'_> {
 
     /// `start` has variables, the word `compose`, and options.
     fn mesoform_after(&self, start: &str, folder: &str, line: &str) -> Run {
+        self.laptop.lend_engine(self.rig.dir(), "docker");
         let inventory = self.cluster.inventory().display().to_string();
         let program = format!("compose() {{ $MESOFORM_BIN compose -i {inventory} \"$@\"; }}");
         self.rig.run("bash", &["-c", &format!("{program}; cd {folder} && {start} {line}")])

@@ -10,7 +10,7 @@ use std::io::{BufWriter, ErrorKind, Seek as _};
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
-use tokio::process::Command;
+use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
 const PROGRAMS: [&str; 2] = ["docker", "podman"];
@@ -28,6 +28,28 @@ exec >/dev/null; read -r _; kill 0; wait
 const PODMAN_PUSH: &str = r#"trap : HUP INT TERM
 "$0" push --tls-verify=false --remove-signatures --compression-format=gzip "$1" "docker://$2" &
 exec >/dev/null; read -r _; kill 0; wait"#;
+/// This one gets the program and a temporary tag, which it removes at the end of its input.
+const REMOVE_TAG: &str = r#"trap : HUP INT TERM; read -r _; "$0" rmi "$1""#;
+
+/// A name that only one build has, until this is dropped. Another build on the same engine can take the image's own name.
+pub struct BuildTag {
+    pub name: String,
+    _remover: Child,
+}
+
+impl BuildTag {
+    fn new(program: &str) -> std::io::Result<Self> {
+        let name = format!("{NAME_PREFIX}{:016x}", rand::random::<u64>());
+        let remover = Command::new("sh")
+            .args(["-c", REMOVE_TAG, program, &name])
+            .process_group(0)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()?;
+        Ok(Self { name, _remover: remover })
+    }
+}
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -102,7 +124,7 @@ pub async fn build(
     build: &Build,
     platform: Option<String>,
     secrets: Option<&Path>,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<BuildTag> {
     let mut working = None;
     for program in PROGRAMS {
         let info = Command::new(program)
@@ -120,8 +142,10 @@ pub async fn build(
         }
     }
     let program = working.with_context(|| format!("the image {name} must be built, and neither Docker nor Podman runs on this machine; start one"))?;
+    let tag = BuildTag::new(program).context("cannot run sh")?;
     let mut command = Command::new(program);
-    command.args(["build", &format!("--tag={name}")]).arg("--file").arg(build.dockerfile_name());
+    command.args(["build", &format!("--tag={name}"), &format!("--tag={}", tag.name)]);
+    command.arg("--file").arg(build.dockerfile_name());
     command
         .args(
             platform
@@ -154,7 +178,7 @@ pub async fn build(
         status.success(),
         "`{program} build` has failed for the image {name}; nothing was changed"
     );
-    Ok(())
+    Ok(tag)
 }
 
 impl LocalImage {
@@ -164,13 +188,13 @@ impl LocalImage {
         times.into_iter().filter_map(|time| time?.parse().ok()).max()
     }
 
-    /// The list of an archive's parts comes last, so it goes to a temporary file.
+    /// The list of an archive's parts comes last, so it goes to a temporary file. `name` may mean another image by then.
     pub async fn save(&self, name: &str) -> anyhow::Result<Archive> {
         let file = tempfile::tempfile()
             .context("cannot create a temporary file; TMPDIR selects its folder")?;
         let mut save = Command::new(self.program);
         let child = save
-            .args(["save", name])
+            .args(["save", &self.id])
             .stdout(file.try_clone()?)
             .stderr(Stdio::piped())
             .kill_on_drop(true)

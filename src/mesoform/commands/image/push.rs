@@ -1,5 +1,5 @@
 use super::archive::{Archive, ArchivedImage, Layer, NotExported, Variant};
-use super::engine::{self, LocalImage};
+use super::engine::{self, BuildTag, LocalImage};
 use super::receive::receive;
 use super::upload::{self, Blob, keep, size};
 use crate::commands::session::Session;
@@ -38,6 +38,7 @@ pub struct Found {
     name: String,
     tag: Tag,
     image: LocalImage,
+    _build: Option<BuildTag>,
     /// Only an export tells all platforms and their ids.
     archive: OnceCell<Archive>,
     /// What the engine has pushed instead, if it could.
@@ -84,12 +85,23 @@ impl<'a> Pusher<'a> {
     }
 
     pub async fn find(&self, name: &str) -> anyhow::Result<Option<Found>> {
+        self.find_build(name, None).await
+    }
+
+    /// With a `build`, finds its image, even if another one has taken the name.
+    pub async fn find_build(
+        &self,
+        name: &str,
+        build: Option<BuildTag>,
+    ) -> anyhow::Result<Option<Found>> {
         let tag = parse(name)?;
-        let Some(image) = engine::find(name).await? else { return Ok(None) };
+        let local_name = build.as_ref().map_or(name, |build| &build.name);
+        let Some(image) = engine::find(local_name).await? else { return Ok(None) };
         Ok(Some(Found {
             name: name.to_owned(),
             tag,
             image,
+            _build: build,
             archive: OnceCell::new(),
             received: OnceCell::new(),
         }))

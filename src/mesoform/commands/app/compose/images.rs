@@ -90,16 +90,15 @@ impl<'a> Engines<'a> {
                 let mut build = build.clone();
                 build.options.extend(args.pull.then(|| "--pull".to_owned()));
                 build.options.extend(is_build_quiet.then(|| "--quiet".to_owned()));
-                engine::build(
+                let tag = engine::build(
                     name,
                     &build,
                     self.foreign_platform(),
                     session.client.secrets_folder(),
                 )
                 .await?;
-            }
-            if image.build.is_some() && !skips_build {
-                local.extend(pusher.find(name).await?.map(|found| (name.clone(), found)));
+                let found = pusher.find_build(name, Some(tag)).await?;
+                local.extend(found.map(|found| (name.clone(), found)));
             } else if (image.build.is_some() || image.pull == PullPolicy::Never)
                 && Tag::parse(name).is_some()
             {
