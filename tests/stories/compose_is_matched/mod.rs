@@ -120,6 +120,8 @@ fn compare(story: &str, seeds: Range<u64>) {
         both.compare();
         both.expect_output_of_both("logs seed", "seeded");
         both.expect_output_of_both("ps -a seed", "Exited (0)");
+        both.compose("start seed").expect_success();
+        both.mesoform(&both.project.name, "start seed").expect_success();
         let mut steps = Vec::from_iter(steps.into_iter().skip(seed as usize % 2).step_by(2));
         for step in [BuildAndRun, LaptopCheckouts] {
             steps.insert(random.random_range(0..=steps.len()), step);
@@ -193,6 +195,7 @@ impl Comparison<'_> {
         if result.has_output("--allow leave-data")
             && result.has_output(&format!("has in {ANONYMOUS}"))
         {
+            self.project.write(&self.rig.dir().join(&next.name));
             return drop(result.expect_refused());
         }
         if !result.success() {
@@ -245,10 +248,15 @@ impl Comparison<'_> {
                 host.boot();
             }
         }
+        let not_restarted = self.project.services.iter().filter(|it| it.restart == Some("no"));
+        let not_restarted = Vec::from_iter(not_restarted.map(|it| it.name.as_str())).join(" ");
         for (side, before) in sides.into_iter().zip(starts_before) {
             eventually("the service has started again", PATIENCE, || {
                 if matches!(side, Side::Compose) {
                     self.compose(&format!("start {}", self.service_names()));
+                }
+                if matches!(side, Side::Mesoform) && !not_restarted.is_empty() {
+                    self.mesoform(&self.project.name, &format!("start {not_restarted}"));
                 }
                 starts(side).iter().filter(|it| !before.contains(it)).count() == before.len()
             });

@@ -61,7 +61,7 @@ pub struct Project {
 pub struct Service {
     pub name: String,
     pub is_built: bool,
-    restart: Option<&'static str>,
+    pub restart: Option<&'static str>,
     alias: Option<String>,
     pub mounts: Vec<&'static str>,
     pub replicas: usize,

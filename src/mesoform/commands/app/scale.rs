@@ -24,7 +24,9 @@ pub async fn run(
     options: &ChangeOptions,
 ) -> anyhow::Result<Exit> {
     let app = find_app(&session.client, id).await?;
-    if instances > 0 && app.state == AppState::Finished {
+    let has_ended =
+        app.state == AppState::Finished || app.state == AppState::Failing && app.wanted == 0;
+    if instances > 0 && has_ended {
         let version = app.version.as_deref().unwrap_or_default();
         let definition = history::definition(&session.client, &app.id, version).await?;
         let run = session.command(&format!("run {} --migration", app.id));
@@ -33,6 +35,10 @@ pub async fn run(
             "{} is a migration, and has no instances; {run} repeats it",
             app.id
         );
+        // The scheduler counts instances that have ended, so the same number would start none.
+        if definition["instances"] == instances {
+            return restart(session, &app.id, options).await;
+        }
     }
     let is_autoscaled = app.is_autoscaled();
     // An app for every agent that matches none wants no instance, but is not suspended.
