@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 const PATIENCE: Duration = Duration::from_secs(180);
 /// Once the test has failed, it only collects further differences.
 const SHORT_PATIENCE: Duration = Duration::from_secs(15);
+const UP: &str = "up -d --remove-orphans --wait-timeout 100";
 const INVENTORY: &str =
     "[masters]\nh1\n[agents]\nh1\n[all:vars]\nmesoform_overlay=yes\nmesoform_safeguards=yes\n";
 
@@ -180,7 +181,13 @@ impl Comparison<'_> {
     /// Follows the advice of a refusal, or else leaves the step out.
     fn deploy(&mut self, mut next: Project) {
         next.write(&self.rig.dir().join(&next.name));
-        let (result, choices) = (self.deploy_from(&next.name), next.choices.clone());
+        let (mut result, choices) = (self.deploy_from(&next.name), next.choices.clone());
+        let mut both = self.project.services.iter().zip(&next.services);
+        if both.any(|(old, new)| old.replicas < new.replicas)
+            && result.has_output("--allow run-twice")
+        {
+            result = self.mesoform(&next.name, &format!("{UP} --allow run-twice"));
+        }
         for path in ["./config", "./settings.ini"] {
             if result.has_output("--allow send-writable") && next.mounts(path) {
                 next.choices["paths"][path] = "copy".into();
@@ -208,7 +215,7 @@ impl Comparison<'_> {
     }
 
     fn deploy_from(&self, folder: &str) -> Run {
-        self.mesoform(folder, "up -d --remove-orphans --wait-timeout 100")
+        self.mesoform(folder, UP)
     }
 
     fn mesoform(&self, folder: &str, line: &str) -> Run {
