@@ -39,7 +39,7 @@ pub enum ServiceCommand {
 }
 
 impl ServiceCommand {
-    /// Parses a line without the description of all other commands, whose 2 MiB the process would keep.
+    /// Parses a line without the description of all other commands, whose 1.5 MiB the process would keep.
     /// `None` for other commands, and for errors.
     pub(super) fn parse_alone(args: &[OsString]) -> Option<Self> {
         let commands = Self::augment_subcommands(clap::Command::new("mesoform"));
