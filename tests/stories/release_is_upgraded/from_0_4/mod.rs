@@ -154,7 +154,13 @@ impl Workload for StoredData<'_> {
         )
         .expect_success();
         let backup_time = expect_backups(cluster, 1);
-        let responses = STORED_ROUTES.map(|path| get(cluster, path));
+        let mut responses = STORED_ROUTES.map(|path| get(cluster, path));
+        // The release shows a path of the host as saved, although no backup has its files.
+        for volume in responses[2]["volumes"].as_array_mut().unwrap() {
+            if volume["containerPath"].as_str().unwrap().starts_with("host.") {
+                volume["backedUpAt"] = Value::Null;
+            }
+        }
         self.before.get_or_init(|| BeforeUpgrade { tasks: tasks(cluster), responses, backup_time });
     }
 
