@@ -171,7 +171,11 @@ impl Player<'_> {
             println!("{:12}[{kind}] {cause}; {cure}", "");
         }
         let latecomer = format!("{} cannot join", self.operator.latecomer.host.address());
-        alerts.retain(|alert| !alert.says_one_of(&[&latecomer]) && step.kind != LoseVolume);
+        let mut expected = vec![latecomer.as_str()];
+        if let Some(number) = step.machine.filter(|_| step.kind == LoseVolume) {
+            expected.extend([self.operator.machines[number - 1].name(), "/pinned"]);
+        }
+        alerts.retain(|alert| !alert.says_one_of(&expected));
         // A restore may be reported, but a machine of the group without volumes is never a problem.
         if alerts.iter().any(|alert| !is_restore || alert.says_one_of(&["spot-"])) {
             violations.push(
