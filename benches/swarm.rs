@@ -102,7 +102,7 @@ fn measure(rig: &Rig, orchestrator: &dyn Orchestrator, hosts: &[Host], results: 
     record(1, deploy(1, false));
     record(2, deploy(2, false));
     record(3, deploy(3, true));
-    // Health checks would start processes in the idle hosts.
+    // Remove the health check again, since its processes would add to the CPU time of an idle host.
     deploy(4, false);
 
     let (before, start) = (Vec::from_iter(hosts.iter().map(usage)), Instant::now());

@@ -11,7 +11,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 const KEY: &str = "/mesoform/refused-machines";
-/// Their causes may differ, so the problem names several.
+/// How many refused machines the problem names, each with its own cause.
 const NAMED_MACHINES: usize = 3;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

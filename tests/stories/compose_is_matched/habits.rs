@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum LocalSettings {
     Override,
-    /// A `.env`, while the cluster gets its values in another way.
+    /// A `.env` for development, in a project whose deployments use `--env-file` or exported variables.
     EnvFile,
     ComposeFileInEnvironment,
     ComposeFileInEnvFile,

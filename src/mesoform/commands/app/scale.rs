@@ -35,7 +35,7 @@ pub async fn run(
             "{} is a migration, and has no instances; {run} repeats it",
             app.id
         );
-        // The scheduler counts instances that have ended, so the same number would start none.
+        // Instances that have ended still count towards `instances`, so scaling to the same number would start none.
         if definition["instances"] == instances {
             return restart(session, &app.id, options).await;
         }

@@ -182,13 +182,14 @@ pub async fn build(
 }
 
 impl LocalImage {
-    /// When it got its name. A build from the cache keeps the time of the first build, and only tags the image again.
+    /// The time of the last build. A build from the cache does not change `created`, so the time of the last tag counts, too.
     pub fn built_at(&self) -> Option<jiff::Timestamp> {
         let times = [self.created.as_deref(), self.metadata["LastTagTime"].as_str()];
         times.into_iter().filter_map(|time| time?.parse().ok()).max()
     }
 
-    /// The list of an archive's parts comes last, so it goes to a temporary file. `name` may mean another image by then.
+    /// The list of an archive's parts comes last, so it goes to a temporary file.
+    /// It exports the image by its id, since another build may have taken `name`.
     pub async fn save(&self, name: &str) -> anyhow::Result<Archive> {
         let file = tempfile::tempfile()
             .context("cannot create a temporary file; TMPDIR selects its folder")?;

@@ -52,7 +52,7 @@ impl Interpreter<'_> {
         self.report_pending_handlers(expected);
     }
 
-    /// Passes on the names of the notified handlers, together with `names`.
+    /// Records the handlers that the message after Ctrl-C names: `names`, and those that are already notified.
     pub(super) fn report_pending_handlers(&self, mut names: BTreeSet<String>) {
         let (state, program) = (&self.segment.state, &self.segment.program);
         let name_of = |at: &usize| program.tasks.get(*program.handlers.get(*at)?)?.name.clone();

@@ -155,7 +155,7 @@ impl Workload for StoredData<'_> {
         .expect_success();
         let backup_time = expect_backups(cluster, 1);
         let mut responses = STORED_ROUTES.map(|path| get(cluster, path));
-        // The release shows a path of the host as saved, although no backup has its files.
+        // Version 0.4.0 reports a backup time for a mounted host folder, although backups leave out its files.
         for volume in responses[2]["volumes"].as_array_mut().unwrap() {
             if volume["containerPath"].as_str().unwrap().starts_with("host.") {
                 volume["backedUpAt"] = Value::Null;
