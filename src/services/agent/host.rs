@@ -94,11 +94,12 @@ fn disk_mib(dir: &Path) -> Result<u64, AgentError> {
     Ok((stat.blocks() as u64).saturating_mul(stat.fragment_size() as u64) / MIB)
 }
 
-/// The used fraction of the file system (0 to 1).
+/// The used fraction of the file system (0 to 1), as `df` shows it. Blocks that are reserved for root do not count.
 pub fn disk_usage(dir: &Path) -> Option<f64> {
     let stat = statvfs(dir).ok()?;
-    let total = stat.blocks() as f64;
-    (total > 0.0).then(|| 1.0 - stat.blocks_available() as f64 / total)
+    let used = stat.blocks().saturating_sub(stat.blocks_free()) as f64;
+    let total = used + stat.blocks_available() as f64;
+    (total > 0.0).then(|| used / total)
 }
 
 fn attributes(settings: &AgentSettings) -> Vec<Attribute> {
@@ -161,6 +162,18 @@ mod tests {
             let found = Attribute { text, ..found };
             assert_eq!((found.kind, found.value_text().as_str()), (kind, shown));
         }
+    }
+
+    #[test]
+    fn disk_usage_is_that_of_df() {
+        let folder = std::env::temp_dir();
+        let df = std::process::Command::new("df").arg("-P").arg(&folder).output().unwrap();
+        let text = String::from_utf8(df.stdout).unwrap();
+        let percent =
+            text.split_whitespace().find_map(|word| word.strip_suffix('%')?.parse::<f64>().ok());
+        // `df` rounds up, and other tests write to the same disk.
+        let found = 100.0 * disk_usage(&folder).unwrap();
+        assert!((found - percent.unwrap()).abs() < 3.0, "{found} %, but\n{text}");
     }
 
     #[test]
