@@ -10,6 +10,7 @@ use mesoform_identity::Authority;
 use mesoform_plan::{
     Change, ChangeKind, Failure, Plan, ResourceKind, SigningRequest, changes, paths,
 };
+use mesoform_settings::SchedulerSettings;
 use mesoform_transport::VERSIONS_DIR;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -18,8 +19,14 @@ use std::sync::Arc;
 /// Compares each plan with its host. With `check`, reports the differences.
 pub(super) async fn compare(run: &mut Run) -> Result<(), RunError> {
     for host in run.hosts.iter_mut().filter(|h| h.failure.is_none()) {
-        let Some(plan) = &host.plan else { continue };
+        let Some(plan) = &mut host.plan else { continue };
         host.changes = changes(plan, &host.observed, host.observed_at);
+        if let [change] = &host.changes[..]
+            && renames_inventory(change)
+        {
+            plan.steps.remove(change.step);
+            host.changes.clear();
+        }
         // Without `check`, each change is reported when it is made.
         if !run.options.check {
             continue;
@@ -31,6 +38,12 @@ pub(super) async fn compare(run: &mut Run) -> Result<(), RunError> {
         }
     }
     Ok(())
+}
+
+/// Alerts name the inventory's file. Colleagues may have other names for it, so the name changes only with something else.
+fn renames_inventory(change: &Change) -> bool {
+    change.kind == ChangeKind::Update
+        && Path::new(&change.subject).ends_with(SchedulerSettings::INVENTORY_FILE)
 }
 
 /// Opens a session with every host that needs changes, and delivers the binary if needed.
