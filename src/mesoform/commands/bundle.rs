@@ -1,4 +1,5 @@
 use crate::cli::{BundleArgs, OutputFormat};
+use crate::commands::ctrl_c::ctrl_c;
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, Table};
 use anyhow::{Context as _, bail};
@@ -20,7 +21,7 @@ pub async fn run(args: BundleArgs) -> anyhow::Result<Exit> {
     let on_event = build_reporter(&*observer);
     let files = tokio::select! {
         files = bundle(&checkout, &options, &on_event) => files?,
-        interrupted = tokio::signal::ctrl_c() => {
+        interrupted = ctrl_c() => {
             interrupted.context("cannot wait for Ctrl-C")?;
             let message = "interrupted; finished builds are kept, and the next call continues from \
                 there";

@@ -13,6 +13,7 @@ mod certificates;
 mod completions;
 mod compose;
 mod confirm;
+mod ctrl_c;
 mod definitions;
 mod doctor;
 mod down;
@@ -65,7 +66,7 @@ mod voter;
 mod warnings;
 
 use crate::cli::{Cli, Command};
-use crate::exit::Exit;
+use crate::exit::{CommandError, Exit};
 use anyhow::Context as _;
 
 pub fn run(cli: Cli) -> anyhow::Result<Exit> {
@@ -160,7 +161,12 @@ fn run_async(work: impl Future<Output = anyhow::Result<Exit>>) -> anyhow::Result
         .enable_all()
         .build()
         .context("cannot start the async runtime")?;
-    let result = runtime.block_on(work);
+    let result = runtime.block_on(async {
+        tokio::select! {
+            result = work => result,
+            () = ctrl_c::unhandled() => Err(CommandError::Interrupted("interrupted".to_owned()).into()),
+        }
+    });
     // Restore terminal echo, since the command may have ended during a password prompt.
     play::prompt::show_input();
     // Background work, such as name resolution, must not delay the exit.

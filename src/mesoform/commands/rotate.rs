@@ -11,6 +11,7 @@ use super::session::print_warning;
 use super::spec::Scope;
 use super::warnings;
 use crate::cli::{ApiOptions, RotateArgs};
+use crate::commands::ctrl_c::ctrl_c;
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, one_line};
 use anyhow::{Context as _, ensure};
@@ -73,7 +74,7 @@ pub async fn run(args: RotateArgs) -> anyhow::Result<Exit> {
     }
     let (summary, revoked_last) = tokio::select! {
         biased;
-        _ = tokio::signal::ctrl_c() => return Err(CommandError::Interrupted(format!("interrupted; {UNFINISHED}")).into()),
+        _ = ctrl_c() => return Err(CommandError::Interrupted(format!("interrupted; {UNFINISHED}")).into()),
         result = steps.complete(&mut rotation) => result.context(UNFINISHED)?,
     };
     revoked.extend(revoked_last);

@@ -2,6 +2,7 @@
 
 use super::spec::Scope;
 use crate::cli::{InventoryOptions, OutputFormat, OutputOptions};
+use crate::commands::ctrl_c::ctrl_c;
 use crate::exit::{CommandError, Exit};
 use crate::render;
 use anyhow::{Context as _, bail};
@@ -160,7 +161,7 @@ pub async fn until_interrupted<T>(
 ) -> anyhow::Result<T> {
     let interrupted = tokio::select! {
         result = work(run) => return Ok(result?),
-        interrupted = tokio::signal::ctrl_c() => interrupted,
+        interrupted = ctrl_c() => interrupted,
     };
     interrupted.context("cannot wait for Ctrl-C")?;
     Err(CommandError::Interrupted(run.interruption_message()).into())

@@ -4,6 +4,7 @@ use super::risks::Consent;
 use crate::cli::{ApiOptions, ChangeOptions, OutputFormat, OutputOptions};
 use crate::commands::api::{ApiClient, ErrorResponse, query_value};
 use crate::commands::confirm::{Confirmation, confirm};
+use crate::commands::ctrl_c::ctrl_c;
 use crate::exit::CommandError;
 use crate::render::{self, Style, one_line};
 use anyhow::bail;
@@ -143,7 +144,7 @@ impl Session {
             .with_risks(path, async |target| self.client.call(method.clone(), target, body).await);
         tokio::select! {
             result = send => result,
-            _ = tokio::signal::ctrl_c() => bail!(CommandError::Interrupted(format!(
+            _ = ctrl_c() => bail!(CommandError::Interrupted(format!(
                 "interrupted; {} shows whether the change was made",
                 self.command("list")
             ))),

@@ -7,6 +7,7 @@ pub fn token() -> anyhow::Result<CancellationToken> {
     let cancel = token.clone();
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
+    super::ctrl_c::leave_to_command();
     tokio::spawn(async move {
         tokio::select! {
             _ = terminate.recv() => {}

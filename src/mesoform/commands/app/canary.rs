@@ -3,6 +3,7 @@
 use super::goal::Goal;
 use super::status::{self, Detail, duration};
 use crate::commands::api::ApiClient;
+use crate::commands::ctrl_c::ctrl_c;
 use crate::commands::session::{Session, print_event};
 use crate::exit::CommandError;
 use crate::render::{self, Table, one_line};
@@ -31,7 +32,7 @@ pub async fn await_decision(session: &Session, goal: &Goal) -> anyhow::Result<bo
     }
     let app = tokio::select! {
         app = report_until_decided(session, goal) => app?,
-        _ = tokio::signal::ctrl_c() => {
+        _ = ctrl_c() => {
             bail!(CommandError::Interrupted(format!("interrupted; the canary keeps running; {choice}")))
         }
     };

@@ -232,6 +232,7 @@ fn stop_signal() -> io::Result<impl Future<Output = Signal>> {
             number
         }));
     }
+    crate::commands::ctrl_c::leave_to_command();
     Ok(async { futures::future::select_all(waits).await.0 })
 }
 

@@ -4,6 +4,7 @@ use super::logs::target;
 use super::lookup::with_advice;
 use crate::cli::PortMapping;
 use crate::commands::api::ErrorResponse;
+use crate::commands::ctrl_c::ctrl_c;
 use crate::commands::session::{Session, print_event};
 use crate::exit::Exit;
 use anyhow::anyhow;
@@ -37,7 +38,7 @@ struct Port {
 pub async fn run(session: &Session, id: &str, mappings: &[PortMapping]) -> anyhow::Result<Exit> {
     tokio::select! {
         biased;
-        _ = tokio::signal::ctrl_c() => Ok(Exit::Interrupted),
+        _ = ctrl_c() => Ok(Exit::Interrupted),
         result = forward(session, id, mappings) => result,
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::cli::{LogsArgs, StreamChoice, Tail};
 use crate::commands::api::{ApiClient, ErrorResponse, EventStream};
+use crate::commands::ctrl_c::ctrl_c;
 use crate::commands::session::{Session, event_line};
 use crate::exit::Exit;
 use crate::render::{Style, above_progress, one_line, printable};
@@ -41,7 +42,7 @@ pub async fn run_in_group(session: &Session, args: &LogsArgs, group: &str) -> an
             Err(error) if error.downcast_ref().is_some_and(is_closed) => Ok(Exit::Success),
             result => result,
         },
-        _ = tokio::signal::ctrl_c() => Ok(Exit::Interrupted),
+        _ = ctrl_c() => Ok(Exit::Interrupted),
     }
 }
 

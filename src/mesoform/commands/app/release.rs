@@ -5,6 +5,7 @@ use super::{locked, older_cluster, plan, run, scale, wait};
 use crate::cli::{ChangeOptions, DeployArgs, RollbackArgs};
 use crate::commands::api::ErrorResponse;
 use crate::commands::confirm::confirm_on_terminal;
+use crate::commands::ctrl_c::ctrl_c;
 use crate::commands::definitions::files::LocalFiles;
 use crate::commands::definitions::{self, Definition, export, report};
 use crate::commands::job;
@@ -441,7 +442,7 @@ impl<'a> Release<'a> {
 async fn unless_interrupted<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
     tokio::select! {
         result = work => result,
-        _ = tokio::signal::ctrl_c() => {
+        _ = ctrl_c() => {
             bail!(CommandError::Interrupted("interrupted; no app was changed".to_owned()))
         }
     }

@@ -4,6 +4,7 @@ use super::lookup::{absolute, not_found};
 use super::status::{self, Detail, duration, short_name};
 use crate::cli::{LogsArgs, Tail};
 use crate::commands::api::ErrorResponse;
+use crate::commands::ctrl_c::ctrl_c;
 use crate::commands::session::{Session, event_line};
 use crate::exit::Exit;
 use crate::render::one_line;
@@ -23,7 +24,7 @@ const FOLLOW_TAIL: usize = 100;
 pub async fn run(session: &Session, args: &LogsArgs) -> anyhow::Result<Exit> {
     tokio::select! {
         result = print_requests(session, args) => result,
-        _ = tokio::signal::ctrl_c() => Ok(Exit::Interrupted),
+        _ = ctrl_c() => Ok(Exit::Interrupted),
     }
 }
 

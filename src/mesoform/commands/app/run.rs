@@ -4,6 +4,7 @@ use super::logs;
 use super::lookup::find_app;
 use super::status::short_name;
 use crate::cli::{LogsArgs, RunOnceArgs};
+use crate::commands::ctrl_c::ctrl_c;
 use crate::commands::find_cluster::note;
 use crate::commands::session::{Session, print_event};
 use crate::exit::Exit;
@@ -69,7 +70,7 @@ pub async fn start(
     }
     let ended = tokio::select! {
         biased;
-        _ = tokio::signal::ctrl_c() => return stop(session, app, &started.id).await.map(|()| Exit::Interrupted),
+        _ = ctrl_c() => return stop(session, app, &started.id).await.map(|()| Exit::Interrupted),
         ended = watch(session, app, &started.id) => ended?,
     };
     if session.is_json() {

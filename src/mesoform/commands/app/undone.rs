@@ -2,6 +2,7 @@
 
 use super::logs::plain_text;
 use super::status::{self, Detail, short_name};
+use crate::commands::ctrl_c::ctrl_c;
 use crate::commands::session::{Session, print_event};
 use crate::exit::CommandError;
 use crate::render::one_line;
@@ -30,7 +31,7 @@ pub async fn explain(
     session.say("the release has failed; undoing it", "undoing", failed)?;
     let (apps, output) = tokio::select! {
         results = async { tokio::join!(await_end(session, undo, deadline), read_output(session, failed)) } => results,
-        _ = tokio::signal::ctrl_c() => bail!(CommandError::Interrupted(format!(
+        _ = ctrl_c() => bail!(CommandError::Interrupted(format!(
             "interrupted; the cluster goes on undoing the release, since {}", one_line(&failed.reason)
         ))),
     };

@@ -8,6 +8,7 @@ use super::status::{self, Detail, address, address_fields, field, readiness, sho
 use super::{canary, undone};
 use crate::cli::WaitOptions;
 use crate::commands::api::ApiClient;
+use crate::commands::ctrl_c::ctrl_c;
 use crate::commands::session::{Session, print_event};
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, one_line, seconds};
@@ -85,7 +86,7 @@ pub async fn finish(
         let is_late = tokio::select! {
             result = wait.poll_until_decided() => result.map(|()| false)?,
             () = sleep_until(started + Duration::from_secs(options.timeout)) => true,
-            _ = tokio::signal::ctrl_c() => bail!(CommandError::Interrupted(format!(
+            _ = ctrl_c() => bail!(CommandError::Interrupted(format!(
                 "interrupted; the deployment continues in the cluster; {show} shows its state"
             ))),
         };

@@ -3,6 +3,7 @@
 use super::project::Deployed;
 use crate::cli::{ListFormat, StatsArgs};
 use crate::commands::app::status::{self, Detail, short_name};
+use crate::commands::ctrl_c::ctrl_c;
 use crate::exit::Exit;
 use crate::render::{self, Table};
 use anyhow::ensure;
@@ -25,7 +26,7 @@ pub async fn run(project: &Deployed, args: &StatsArgs) -> anyhow::Result<Exit> {
     ensure!(!project.services.is_empty(), project.absence());
     tokio::select! {
         result = keep_printing(project, args) => result.map(|()| Exit::Success),
-        _ = tokio::signal::ctrl_c() => Ok(Exit::Interrupted),
+        _ = ctrl_c() => Ok(Exit::Interrupted),
     }
 }
 

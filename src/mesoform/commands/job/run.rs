@@ -4,6 +4,7 @@ use super::status::{self, find_run, print_with_times};
 use crate::cli::{ApiOptions, LogsArgs};
 use crate::commands::api::ErrorResponse;
 use crate::commands::app::logs;
+use crate::commands::ctrl_c::ctrl_c;
 use crate::commands::session::{Session, print_event};
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, Style, one_line};
@@ -50,7 +51,7 @@ pub async fn start(
     let printer = Printer { session, api, name };
     let run = tokio::select! {
         biased;
-        _ = tokio::signal::ctrl_c() => None,
+        _ = ctrl_c() => None,
         run = printer.follow(number) => run?,
     };
     let Some(run) = run else {
@@ -83,7 +84,7 @@ pub async fn logs(
     if follow && run.ended_at.is_none() {
         return tokio::select! {
             biased;
-            _ = tokio::signal::ctrl_c() => Ok(Exit::Interrupted),
+            _ = ctrl_c() => Ok(Exit::Interrupted),
             run = printer.follow(run.number) => Ok(run?.map_or(Exit::Interrupted, |_| Exit::Success)),
         };
     }

@@ -11,6 +11,7 @@ pub use restart::restart;
 
 use super::report;
 use crate::cli::{OutputFormat, OutputOptions, UpArgs};
+use crate::commands::ctrl_c::ctrl_c;
 use crate::exit::{CommandError, Exit};
 use crate::formats;
 use crate::render::{self, Style};
@@ -213,6 +214,8 @@ async fn supervise(
     let handle = Supervisor::start(lock, units, sender)?;
     let printer = tokio::spawn(service_output::print(events, args.output));
     let mut terminate = signal(SignalKind::terminate())?;
+    // One wait for both phases, since the services must stop in order after any Ctrl-C.
+    let mut interrupt = std::pin::pin!(ctrl_c());
     let limit = Duration::from_secs(args.timeout);
     let failure = tokio::select! {
         ready = tokio::time::timeout(limit, wait_until_ready(cluster, &handle)) => match ready {
@@ -220,13 +223,13 @@ async fn supervise(
             Ok(Err(error)) => Some(anyhow::Error::from(error)),
             Err(_) => Some(anyhow!("the services were not ready within {} s; see their logs in {}", args.timeout, cluster.paths.var.join("log").display())),
         },
-        _ = tokio::signal::ctrl_c() => Some(interrupted("interrupted")),
+        _ = &mut interrupt => Some(interrupted("interrupted")),
         _ = terminate.recv() => Some(interrupted("stopped")),
     };
     if failure.is_none() {
         print_addresses(cluster, args.output, started_at.elapsed()).await?;
         tokio::select! {
-            _ = tokio::signal::ctrl_c() => {}
+            _ = &mut interrupt => {}
             _ = terminate.recv() => {}
             () = control::serve(&requests, &handle) => {}
             never = renew_certificates(cluster) => match never {},

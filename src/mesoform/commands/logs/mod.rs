@@ -5,6 +5,7 @@ mod local;
 use super::find_cluster;
 use super::run::{OperatorDirUse, RunSettings};
 use crate::cli::{OutputFormat, ServiceLogsArgs};
+use crate::commands::ctrl_c::ctrl_c;
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, Style, printable};
 use anyhow::{Context as _, bail};
@@ -43,7 +44,7 @@ pub async fn run(mut args: ServiceLogsArgs) -> anyhow::Result<Exit> {
     };
     tokio::select! {
         result = print_all => result?,
-        _ = tokio::signal::ctrl_c() => return Ok(Exit::Interrupted),
+        _ = ctrl_c() => return Ok(Exit::Interrupted),
     }
     match printer.result {
         // The reader has enough, as with `| head`.

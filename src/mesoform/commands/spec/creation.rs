@@ -3,6 +3,7 @@
 use super::machines::{Machines, to_run_error};
 use super::{Scope, SpecBuilder, select_in};
 use crate::cli::InventoryOptions;
+use crate::commands::ctrl_c::ctrl_c;
 use crate::exit::CommandError;
 use anyhow::{Context as _, bail};
 use mesoform_artifact::ExplicitBinaries;
@@ -229,7 +230,7 @@ async fn run_phase<T>(
     let started_at = Instant::now();
     let result = tokio::select! {
         result = work => result.map_err(to_run_error)?,
-        interrupted = tokio::signal::ctrl_c() => {
+        interrupted = ctrl_c() => {
             interrupted.context("cannot wait for Ctrl-C")?;
             let message = "interrupted; the next `mesoform up` uses the machines that were ordered";
             return Err(CommandError::Interrupted(message.to_owned()).into());

@@ -20,6 +20,7 @@ mod server;
 
 use super::api::ApiClient;
 use crate::cli::{OutputFormat, UiArgs};
+use crate::commands::ctrl_c::ctrl_c;
 use crate::exit::Exit;
 use crate::render::{self, one_line};
 use mesoform_api::Route as _;
@@ -58,7 +59,7 @@ pub async fn run(args: UiArgs) -> anyhow::Result<Exit> {
     }
     tokio::select! {
         never = server.serve(proxy) => match never {},
-        _ = tokio::signal::ctrl_c() => Ok(Exit::Success),
+        _ = ctrl_c() => Ok(Exit::Success),
     }
 }
 

@@ -9,6 +9,7 @@ mod up;
 use crate::cli::{
     InventoryOptions, LoginOptions, OutputFormat, OutputOptions, VagrantAction, VagrantArgs,
 };
+use crate::commands::ctrl_c::ctrl_c;
 use crate::exit::{CommandError, Exit};
 use crate::render;
 use anyhow::{Context as _, bail};
@@ -16,7 +17,6 @@ use mesoform_cluster::{RunEvent, RunObserver};
 use mesoform_machines::{Event, Folder, SavedOptions};
 use std::pin::pin;
 use std::time::{Duration, Instant};
-use tokio::signal::ctrl_c;
 
 /// Maximum number of concurrent connections.
 const FORKS: u16 = 32;

@@ -1,5 +1,6 @@
 use super::{find_instance, find_path, open, progress};
 use crate::cli::ExportArgs;
+use crate::commands::ctrl_c::ctrl_c;
 use crate::commands::image::upload::size;
 use crate::commands::session::Session;
 use anyhow::{Context as _, bail};
@@ -67,7 +68,7 @@ pub async fn run(
     });
     let (bytes, warning) = tokio::select! {
         copied = copying => copied?.map_err(|error| RunError::Failed(format!("the export is incomplete: {error}")))?,
-        _ = tokio::signal::ctrl_c() => bail!(crate::exit::CommandError::Interrupted("interrupted; no archive was written".to_owned())),
+        _ = ctrl_c() => bail!(crate::exit::CommandError::Interrupted("interrupted; no archive was written".to_owned())),
     };
     warning.iter().for_each(|warning| session.warn(warning));
     let Some(partial) = partial else { return Ok(()) };
