@@ -6,11 +6,13 @@ use crate::model::Model;
 use crate::rule::{Rule, Violation};
 use crate::site::{COMMAND_TIMEOUT, Site};
 use crate::words::Feature;
-use mesoform_tests::{Host, Run, with_background};
+use mesoform_tests::{Host, Run, Running, with_background};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs;
 use std::sync::Mutex;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
 /// The numbers of kept projects with a database, and without one. More would fill the hosts.
 const MAX_KEPT: [usize; 2] = [3, 1];
@@ -93,8 +95,10 @@ pub fn check(original: &Site<'_>, kept: Kept) -> Result<usize, Violation> {
     }
     let hosts = rig.docker_hosts(["new1", "new2", "new3"]);
     let site = &Site::start(rig, &hosts);
-    let restore = must_succeed(with_bucket(site, &["restore", "--overwrite", "--yes"]))?;
-    if restore.has_output("/mounts/hosted gets its data") || !restore.has_output("/srv/hosted") {
+    let [first, second] = restore_with_interruption(site)?;
+    let restore = format!("{first}\n{second}");
+    let has_output = |text| first.has_output(text) || second.has_output(text);
+    if has_output("/mounts/hosted gets its data") || !has_output("/srv/hosted") {
         let evidence = format!("the path of a host seems to be restored\n{restore}");
         return Err(Rule::RestoreEqualsOriginal.broken(evidence));
     }
@@ -104,6 +108,41 @@ pub fn check(original: &Site<'_>, kept: Kept) -> Result<usize, Violation> {
         MOUNTS.iter().try_for_each(|(app, path)| expect_marker(site, app, path, &status))
     };
     with_background(|stopped| site.watch_containers(stopped), judge_all).0.map(|()| projects.len())
+}
+
+/// Ctrl-C comes at the first volume. Then `status` must name the next step. Returns both runs of `restore`.
+fn restore_with_interruption(site: &Site<'_>) -> Result<[Run; 2], Violation> {
+    let mut restore = start_with_bucket(site, &["restore", "--overwrite", "--yes"]);
+    let deadline = Instant::now() + COMMAND_TIMEOUT;
+    while restore.is_running()
+        && Instant::now() < deadline
+        && !restore.stdout().contains("gets its data")
+    {
+        sleep(Duration::from_millis(20));
+    }
+    restore.interrupt();
+    let restore = restore.wait(COMMAND_TIMEOUT);
+    if !restore.has_output("--data-only") {
+        return Err(
+            Rule::TellsTheTruth.broken(format!("Ctrl-C must name the next step\n{restore}"))
+        );
+    }
+    let judge = Judge { site, project: "mounts", clients: &Clients::new(site, "mounts") };
+    judge.retry(Rule::TellsTheTruth, SETTLING_TIME, || {
+        let status = site.mesoform(&["status"]);
+        match status.has_output("--data-only") {
+            true => Ok(()),
+            false => Err(format!("the next step of a restore is not named\n{restore}\n{status}")),
+        }
+    })?;
+    let rest = must_succeed(with_bucket(site, &["restore", "--data-only"]))?;
+    // The backup has all images and files, so no task may have failed for lack of them.
+    let apps = must_succeed(site.mesoform(&["app", "list", "-o", "json"]))?;
+    if apps.has_output("--push") {
+        let evidence = format!("an app has started before its files were back\n{apps}");
+        return Err(Rule::RestoreEqualsOriginal.broken(evidence));
+    }
+    Ok([restore, rest])
 }
 
 fn expect_project(
@@ -210,6 +249,12 @@ fn deploy_mounts(site: &Site<'_>) -> Result<(), Violation> {
         })
     };
     deploy(site, "mounts/files.json", &app, &[])?;
+    // It has no volume to wait for, and the cluster stores its file.
+    let with_file = json!({
+        "name": "stored",
+        "services": { "reader": { "image": "debian:12", "command": "sleep 100000", "init": true, "restart": "always", "volumes": ["./files.json:/page:ro"] } },
+    });
+    deploy(site, "mounts/stored.yaml", &with_file, &[])?;
     deploy(site, "mounts/compose.yaml", &project("first"), &[])?;
     deploy(site, "mounts/compose.yaml", &project("renamed"), &["--remove-orphans", "--yes"])
 }
@@ -226,6 +271,10 @@ fn exec(site: &Site<'_>, app: &str, script: &str) -> Run {
 }
 
 fn with_bucket(site: &Site<'_>, command: &[&str]) -> Run {
+    start_with_bucket(site, command).wait(COMMAND_TIMEOUT)
+}
+
+fn start_with_bucket(site: &Site<'_>, command: &[&str]) -> Running {
     let (binary, endpoint) = (
         std::env::var("MESOFORM_BIN").unwrap(),
         format!("http://{}:8333", site.rig.operator_address()),
@@ -240,7 +289,7 @@ fn with_bucket(site: &Site<'_>, command: &[&str]) -> Run {
         "-i",
         "hosts.ini",
     ];
-    site.rig.start("env", &[&start, command, &place].concat()).wait(COMMAND_TIMEOUT)
+    site.rig.start("env", &[&start, command, &place].concat())
 }
 
 fn must_succeed(run: Run) -> Result<Run, Violation> {

@@ -1,5 +1,6 @@
 //! `mesoform restore`: the `quorum` from a file; from a scheduled backup, also what the cluster then lacks.
 
+mod content;
 pub(super) mod joining;
 mod quorum;
 mod tokens;
@@ -8,30 +9,32 @@ use super::app::status::short_name;
 use super::app::volumes;
 use super::app::wipe::delete_instance;
 use super::backup_source::{Source, to_temporary_file};
-use super::image::upload::{Blob, keep};
+use super::ctrl_c::ctrl_c;
 use super::risks::Consent;
 use super::session::{Session, print_warning};
 use super::volume::import;
 use crate::cli::RestoreArgs;
-use crate::exit::Exit;
-use anyhow::{Context as _, ensure};
+use crate::exit::{CommandError, Exit};
+use anyhow::Context as _;
 use mesoform_api::Route as _;
 use mesoform_api::backups::Backup;
 use mesoform_api::risks::RiskKind;
 use mesoform_api::routes::{ImportVolumes, ListReservations, ListSecrets, SetSecret, ShowBackups};
 use mesoform_api::secrets::SecretValue;
 use mesoform_api::volumes::{Volume, VolumeState, lineage};
-use mesoform_backups::{QUORUM_FILE, SECRETS_FILE, content_file, file_of};
+use mesoform_backups::{QUORUM_FILE, SECRETS_FILE, file_of};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::task::spawn_blocking;
 
 const CONTINUE: &str =
     "the data is not complete; remove the cause, and repeat the command with --data-only";
+const INTERRUPTED: &str =
+    "interrupted; the data is not complete, so repeat the command with --data-only";
 
 pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
     let Some(source) = Source::open(&args.file, &args.backup).await? else {
-        return quorum::run(&args, &args.file).await;
+        return quorum::run(&args, &args.file, async || {}).await;
     };
     source.warnings.iter().for_each(|it| print_warning(args.output, it));
     let backup = source
@@ -43,10 +46,22 @@ pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
     if !args.data_only {
         let file =
             to_temporary_file(source.read(&file_of(backup.time, QUORUM_FILE)).await?).await?;
-        quorum::run(&args, file.path()).await?;
+        let send_content = async || content::send_early(&args, &source, backup).await;
+        quorum::run(&args, file.path(), send_content).await?;
     } else if !args.keep_token.is_empty() {
         tokens::review(&args).await?;
     }
+    tokio::select! {
+        result = restore_data(&args, &source, backup) => result,
+        _ = ctrl_c() => Err(CommandError::Interrupted(INTERRUPTED.to_owned()).into()),
+    }
+}
+
+async fn restore_data(
+    args: &RestoreArgs,
+    source: &Source,
+    backup: &Backup,
+) -> anyhow::Result<Exit> {
     let session = Session::new(&args.hosts.api(args.output)).await?;
     let session = &session.with_consent(Consent::new(&args.risks, args.yes));
     // Only the volumes of hosts that this cluster does not have are replaced, so none of its apps can run twice or lose a file.
@@ -54,19 +69,10 @@ pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
         .consent
         .allowed()
         .extend([RiskKind::RunTwice, RiskKind::EmptyVolumes].map(|it| it.to_string()));
-    restore_secrets(session, &source, backup).await.context(CONTINUE)?;
-    let mut is_complete = true;
-    for digest in &backup.content {
-        if let Err(error) = restore_blob(session, &source, digest).await {
-            session.warn(&format!(
-                "{}: {error:#}; deploy its app again with --push",
-                content_file(digest)
-            ));
-            is_complete = false;
-        }
-    }
+    restore_secrets(session, source, backup).await.context(CONTINUE)?;
+    let is_complete = content::send_missing(session, source, backup).await;
     let mut kept = BTreeSet::new();
-    if !restore_volumes(session, &source, args.backup.at.is_some(), &mut kept)
+    if !restore_volumes(session, source, args.backup.at.is_some(), &mut kept)
         .await
         .context(CONTINUE)?
         || !is_complete
@@ -112,18 +118,6 @@ async fn restore_secrets(
         }
     }
     Ok(())
-}
-
-async fn restore_blob(session: &Session, source: &Source, digest: &str) -> anyhow::Result<()> {
-    if keep(session, digest).await? {
-        return Ok(());
-    }
-    let mut content = source.read(&content_file(digest)).await?;
-    let blob =
-        spawn_blocking(move || Blob::write(|file| std::io::copy(&mut content, file).map(drop)))
-            .await??;
-    ensure!(blob.digest.to_string() == digest, "it has other content");
-    blob.upload(session, "images and files").await.map(drop)
 }
 
 /// Leaves the volumes that an agent has, since they may be newer, and adds their apps to `kept`.

@@ -17,7 +17,8 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 /// `mesoform restore`: starts a new quorum (key-value store) with the data of a backup.
-pub async fn run(args: &RestoreArgs, file: &Path) -> anyhow::Result<Exit> {
+/// `prepare` runs after the confirmation, while the old quorum still serves.
+pub async fn run(args: &RestoreArgs, file: &Path, prepare: impl AsyncFn()) -> anyhow::Result<Exit> {
     let (info, stored) = read_backup_info(file)?;
     let binaries = args.binary.load().await?;
     let observer = render::observer(args.output);
@@ -32,6 +33,9 @@ pub async fn run(args: &RestoreArgs, file: &Path) -> anyhow::Result<Exit> {
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?.with_binaries(binaries);
     let confirm_restore = async |preview: &RestorePreview| {
         let is_confirmed = args.yes || confirm(confirmation(&cluster, &info, preview)).await;
+        if is_confirmed {
+            prepare().await;
+        }
         // As late as possible, since a colleague may revoke it. `--keep-token` ends all tokens that it does not name.
         if is_confirmed
             && admits_agents

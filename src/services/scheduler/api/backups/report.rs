@@ -19,6 +19,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;
 
 const AGAIN: &str = "it is tried again; remove the cause, and run `mesoform backup now`";
+const COMPLETE: &str = "some apps lack their data: if the restore was interrupted, repeat its command with --data-only; \
+    then, if the cluster replaces the original, run `mesoform backup confirm`";
 /// A volume is overdue if the next backup has waited for it for this long.
 const LATE_SECONDS: f64 = 600.0;
 const LATER_WRITES_SECONDS: f64 = 7.0 * 86_400.0;
@@ -34,6 +36,15 @@ fn later_writes(copy: &Instance) -> Option<Problem> {
         let cure =
             "save what you need of it, and then wipe it; `mesoform volume list` has the commands";
         Problem::new(Kind::OldCopy, app.as_str(), cause, cure).into_warning()
+    })
+}
+
+/// Whether an instance of the backup still waits for its volumes.
+fn awaits_restored_data(state: &State) -> bool {
+    state.with_reservation().iter().any(|instance| {
+        instance.is_active()
+            && (instance.is_stopped() || instance.unreachable_since.is_some())
+            && Some(instance.staged_at) <= state.quorum.restored_at
     })
 }
 
@@ -134,7 +145,7 @@ impl Backups {
         let progress = self.progress.borrow();
         let previous = progress.catalog.0.iter().nth_back(1).map(|it| it.time);
         Some(if state.is_rehearsal() {
-            (REHEARSAL.to_owned(), CONFIRM)
+            (REHEARSAL.to_owned(), if awaits_restored_data(state) { COMPLETE } else { CONFIRM })
         } else if !state.secrets.contains_key(BACKUP_SECRET) {
             let app = state
                 .all_versions()
