@@ -176,8 +176,7 @@ mod tests {
     #[test]
     fn the_output_of_tasks_mentions_nobody_and_a_long_list_is_cut() {
         let problem = Problem::new(Kind::App, "/web", "<!channel> @here\n& more", "wait");
-        let alert =
-            Alert { problem, began: Timestamp::default(), ended: None, number: 1, relapses: 0 };
+        let alert = Alert { number: 1, ..Alert::new(problem, Timestamp::default()) };
         let body: Value = Format::Generic.body("shop", &vec![alert; 100]).parse().unwrap();
         let text = body["text"].as_str().unwrap();
         assert!(
@@ -191,7 +190,7 @@ mod tests {
     }
 
     fn begun(problem: Problem) -> Alert {
-        Alert { problem, began: Timestamp::default(), ended: None, number: 1, relapses: 0 }
+        Alert { number: 1, ..Alert::new(problem, Timestamp::default()) }
     }
 
     #[test]

@@ -74,6 +74,11 @@ impl Notifier {
         self.tracker.record.open().map(|alert| (alert.problem.clone(), alert.began)).collect()
     }
 
+    /// Those of [`Self::open`] that have not passed.
+    pub fn unresolved(&self) -> impl Iterator<Item = &Problem> {
+        self.tracker.unresolved().map(|alert| &alert.problem)
+    }
+
     /// One for each receiver that keeps failing.
     pub fn findings(&self) -> Vec<Problem> {
         self.channels.values().filter_map(Channel::problem).collect()
@@ -141,7 +146,7 @@ fn event(alert: &Alert) -> PastEvent {
 fn skip_notice() -> Alert {
     let cure = "read it with `mesoform app events --since 1h`";
     let problem = Problem::new(Kind::Receiver, "", "this webhook has refused an alert", cure);
-    Alert { problem, began: Timestamp::now(), ended: None, number: 0, relapses: 0 }
+    Alert::new(problem, Timestamp::now())
 }
 
 impl Channel {
@@ -275,7 +280,7 @@ mod tests {
 
         let alert = |number: u64| {
             let problem = Problem::new(Kind::App, &format!("/{number}"), "x".repeat(500), "wait");
-            Alert { problem, began: Timestamp::default(), ended: None, number, relapses: 0 }
+            Alert { number, ..Alert::new(problem, Timestamp::default()) }
         };
         let record = Record { alerts: (1..=6).map(alert).collect(), ..Record::default() };
         let receiver = Receiver::parse_all(WEBHOOK_SECRET, url.as_bytes()).unwrap().remove(0);

@@ -33,7 +33,7 @@ impl Sender {
     pub async fn test(&self, receiver: &Receiver) -> ReceiverStatus {
         let problem =
             Problem::new(Kind::Test, "", "this is a test of notifications", "nothing to do");
-        let alert = Alert { problem, began: Timestamp::now(), ended: None, number: 0, relapses: 0 };
+        let alert = Alert::new(problem, Timestamp::now());
         let error = self.send(receiver, &[alert]).await.err().map(|failure| failure.cause);
         ReceiverStatus { name: receiver.name(), error }
     }

@@ -75,6 +75,9 @@ pub struct Alert {
     /// Counts the beginnings and ends of all alerts.
     pub number: u64,
     pub relapses: u8,
+    /// Whether the problem has been absent since this was sent. If it is there now, it has returned.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_absent: bool,
 }
 
 #[derive(Debug)]
@@ -88,8 +91,6 @@ pub struct Tracker {
     last_seen: BTreeMap<Key, Timestamp>,
     /// When another problem has last explained each finding that is still there.
     explained_at: BTreeMap<Key, Timestamp>,
-    /// The open alerts whose problem was absent, and whose return is not sent yet.
-    returned: BTreeSet<Key>,
 }
 
 type Key = (Kind, String);
@@ -104,6 +105,10 @@ fn by_relapses(table: &[f64], relapses: u8) -> f64 {
 }
 
 impl Alert {
+    pub fn new(problem: Problem, began: Timestamp) -> Self {
+        Self { problem, began, ended: None, number: 0, relapses: 0, was_absent: false }
+    }
+
     /// Whether this is the end of the report of a past event. That is no news.
     pub fn is_expired_notice(&self) -> bool {
         self.ended.is_some() && self.problem.happened.is_some()
@@ -129,6 +134,13 @@ impl Record {
         self.alerts.retain(|other| Some(other.number) != oldest);
     }
 
+    /// The alert keeps its number, since the receivers need no message.
+    fn mark_absent(&mut self, number: u64) {
+        if let Some(alert) = self.alerts.iter_mut().find(|alert| alert.number == number) {
+            alert.was_absent = true;
+        }
+    }
+
     fn last_alert(&self, id: &Key) -> Option<&Alert> {
         self.alerts
             .iter()
@@ -145,7 +157,6 @@ impl Tracker {
             present: BTreeMap::new(),
             last_seen: BTreeMap::new(),
             explained_at: BTreeMap::new(),
-            returned: BTreeSet::new(),
         }
     }
 
@@ -161,16 +172,11 @@ impl Tracker {
         for problem in verdict.problems.into_iter().take(MAX_ALERTS) {
             let id = key(&problem);
             let since = earlier.get(&id).map_or(now, |current| current.since);
-            let last_seen = self.last_seen.get(&id).filter(|_| !earlier.contains_key(&id));
-            if last_seen.is_some_and(|at| at.seconds_until(self.checked_at) >= RETURN_SECONDS) {
-                self.returned.insert(id.clone());
-            }
             let explained_at = self.explained_at.get(&id);
             let is_due = since.seconds_until(now) >= patience(&problem)
                 && explained_at.is_none_or(|at| at.seconds_until(now) >= RECOVERY_SECONDS)
                 && (!quiet.contains(&id) || problem.happened.is_some());
             if is_due && let Some(alert) = self.new_alert(&problem, since, now) {
-                self.returned.remove(&id);
                 // A past event that needs no message is recorded as expired, so that the next leader sends none.
                 self.record.push(Alert { ended: quiet.contains(&id).then_some(now), ..alert });
             }
@@ -181,7 +187,6 @@ impl Tracker {
         // A quiet effect may be reported for a moment longer than its cause.
         let effects = quiet.iter().filter(|id| id.0 != Kind::Host && self.present.contains_key(id));
         self.explained_at.extend(effects.map(|id| (id.clone(), now)));
-        self.returned.retain(|id| self.present.contains_key(id));
         self.end_absent(now);
         self.checked_at = now;
         self.record.alerts.iter().filter(|alert| alert.number > before).cloned().collect()
@@ -191,7 +196,7 @@ impl Tracker {
     fn new_alert(&self, problem: &Problem, since: Timestamp, now: Timestamp) -> Option<Alert> {
         let id = key(problem);
         let began = if problem.happened.is_some() { now } else { since };
-        let first = Alert { problem: problem.clone(), began, ended: None, number: 0, relapses: 0 };
+        let first = Alert::new(problem.clone(), began);
         let has_room = self.record.open().count() < MAX_ALERTS;
         let is_recent = |alert: &&Alert| {
             alert.ended.is_none_or(|ended| ended.seconds_until(now) < RELAPSE_SECONDS)
@@ -209,7 +214,7 @@ impl Tracker {
             return (is_news && has_room).then_some(Alert { relapses, ..first });
         }
         let successor = Alert { began: now, number: last.number, ..first };
-        if has_paused && (has_happened_again || self.returned.contains(&id)) {
+        if has_paused && (has_happened_again || last.was_absent) {
             return Some(Alert { relapses, ..successor });
         }
         let has_escalated = last.problem.warning && !problem.warning && age >= ESCALATION_SECONDS;
@@ -236,20 +241,33 @@ impl Tracker {
             let quiet = by_relapses(&END_SECONDS, alert.relapses);
             let (seen, quiet) = match self.last_seen.get(&id) {
                 Some(seen) => (*seen, quiet),
+                None if alert.was_absent => (self.started, quiet),
                 None => (self.started, quiet.max(learning_seconds(alert.problem.kind))),
             };
-            if seen.seconds_until(now) >= quiet {
+            let absent_seconds = seen.seconds_until(now);
+            if absent_seconds >= quiet {
                 self.last_seen.remove(&id);
                 self.record.push(Alert { ended: Some(seen.max(alert.began)), ..alert });
+            } else if absent_seconds >= RETURN_SECONDS && self.last_seen.contains_key(&id) {
+                self.record.mark_absent(alert.number);
             }
         }
+    }
+
+    /// The open alerts whose problem has not passed. The others only wait for their end, and explain nothing new.
+    pub fn unresolved(&self) -> impl Iterator<Item = &Alert> {
+        let has_returned = |alert: &Alert| {
+            let current = self.present.get(&key(&alert.problem));
+            current.is_some_and(|it| it.since.seconds_until(self.checked_at) >= BEGIN_SECONDS)
+        };
+        self.record.open().filter(move |alert| !alert.was_absent || has_returned(alert))
     }
 
     /// The problems of the last check that have begun. Oldest first.
     pub fn current(&self) -> Vec<CurrentProblem> {
         let with_beginning = |(id, current): (&Key, &CurrentProblem)| {
             let open = self.record.last_alert(id).filter(|alert| alert.ended.is_none());
-            let began = open.filter(|_| !self.returned.contains(id)).map(|alert| alert.began);
+            let began = open.filter(|alert| !alert.was_absent).map(|alert| alert.began);
             let since = began.map_or(current.since, |began| began.min(current.since));
             (open.is_some() || since.seconds_until(self.checked_at) >= BEGIN_SECONDS)
                 .then(|| CurrentProblem { since, ..current.clone() })
@@ -428,6 +446,44 @@ mod tests {
         let next = || Tracker::new(first.record.clone(), at(10));
         assert_eq!(changes(&mut next(), 10..900, |second| second > 400), [0; 0]);
         assert_eq!(changes(&mut next(), 10..900, |_| false), [610]);
+    }
+
+    /// The next leader reads the record as JSON.
+    fn successor_of(tracker: &Tracker, second: i64) -> Tracker {
+        let stored = serde_json::to_string(&tracker.record).unwrap();
+        Tracker::new(serde_json::from_str(&stored).unwrap(), at(second))
+    }
+
+    #[test]
+    fn a_new_leader_knows_that_a_problem_has_passed() {
+        let mut first = tracker();
+        assert_eq!(changes(&mut first, 0..20, |second| second < 10), [3]);
+        let next = || successor_of(&first, 20);
+        assert_eq!(changes(&mut next(), 20..900, |_| false), [50]);
+        assert_eq!(changes(&mut next(), 20..900, |second| second >= 30), [33]);
+    }
+
+    #[test]
+    fn an_open_alert_explains_nothing_after_its_problem_has_passed() {
+        let is_unresolved = |tracker: &Tracker| tracker.unresolved().next().is_some();
+        let mut first = tracker();
+        changes(&mut first, 0..10, |_| true);
+        assert!(is_unresolved(&first) && is_unresolved(&successor_of(&first, 10)));
+
+        changes(&mut first, 10..20, |_| false);
+        let mut next = successor_of(&first, 20);
+        assert_eq!(next.record.open().count(), 1);
+        assert!(!is_unresolved(&first) && !is_unresolved(&next));
+        // After a blackout, one host may start a moment later than the others.
+        changes(&mut next, 20..22, |_| true);
+        assert!(!is_unresolved(&next));
+    }
+
+    #[test]
+    fn a_return_that_waits_for_its_message_is_unresolved() {
+        let mut tracker = tracker();
+        assert_eq!(changes(&mut tracker, 0..90, |second| second % 20 < 10), [3, 23, 43, 63]);
+        assert_eq!(tracker.unresolved().count(), 1);
     }
 
     #[test]

@@ -18,6 +18,8 @@ const MAX_NOTICES: usize = 20;
 pub struct Checker {
     hosts: LostHosts,
     apps: DownApps,
+    /// The hosts that an alert has called down, until they report their boot. That may follow long after their return.
+    awaited: BTreeSet<String>,
     /// The latest first.
     notices: Vec<Problem>,
 }
@@ -26,7 +28,7 @@ pub struct Checker {
 pub struct Known<'a> {
     /// The hosts that were removed on purpose.
     pub retired: &'a BTreeSet<String>,
-    /// The hosts and apps that an open alert calls down.
+    /// The hosts and apps that an unresolved alert calls down.
     pub named: &'a BTreeSet<String>,
     pub outages: &'a mut OutageWatch,
 }
@@ -34,7 +36,12 @@ pub struct Known<'a> {
 impl Checker {
     /// `open` has the alerts of the last leader, with their beginnings.
     pub fn new(open: Vec<(Problem, Timestamp)>, now: Timestamp) -> Self {
-        Self { hosts: LostHosts::new(open, now), apps: DownApps::default(), notices: Vec::new() }
+        Self {
+            hosts: LostHosts::new(open, now),
+            apps: DownApps::default(),
+            awaited: BTreeSet::new(),
+            notices: Vec::new(),
+        }
     }
 
     /// `findings` are those about backups and receivers. Also returns the problems that need no message.
@@ -45,7 +52,7 @@ impl Checker {
         secrets: &Secrets,
         mut known: Known<'_>,
     ) -> (Verdict, BTreeSet<(Kind, String)>) {
-        let mut rebooting = record_boots(facts, &mut known);
+        let mut rebooting = record_boots(facts, &mut self.awaited, &mut known);
         let boots = &known.outages.boots;
         let names = boots.iter().map(|(host, boot)| (boot.address.as_str(), host.as_str()));
         findings.extend(facts.findings(known.retired, &names.collect()));
@@ -111,14 +118,20 @@ fn warnings_of_full_disks(findings: &[Problem]) -> impl Iterator<Item = (Kind, S
 }
 
 /// Returns the hosts that have announced the end of their current boot.
-fn record_boots(facts: &Facts, known: &mut Known<'_>) -> BTreeSet<String> {
+fn record_boots(
+    facts: &Facts,
+    awaited: &mut BTreeSet<String>,
+    known: &mut Known<'_>,
+) -> BTreeSet<String> {
     let has_announced = |host: &str, boots: &BTreeMap<String, Boot>| {
         let announced = facts.shutdowns.get(host);
         announced.is_some_and(|ended| boots.get(host).is_none_or(|boot| boot.id == *ended))
     };
+    awaited.extend(known.named.iter().cloned());
+    awaited.retain(|host| known.outages.boots.contains_key(host));
     for (host, boot) in facts.followers.boots() {
-        let is_expected = has_announced(host, &known.outages.boots)
-            || known.named.contains(host)
+        let is_expected = awaited.remove(host)
+            || has_announced(host, &known.outages.boots)
             || facts.view.state.drained.contains_key(host);
         known.outages.record_boot(host, boot, is_expected);
     }
@@ -170,10 +183,10 @@ fn users_of(facts: &Facts, app: &str) -> Vec<String> {
     apps.filter(uses).map(|other| other.id.to_string()).collect()
 }
 
-/// The hosts and apps that these open alerts call down.
-pub fn named_by<'a>(open: impl Iterator<Item = &'a Problem>) -> BTreeSet<String> {
+/// The hosts and apps that these alerts call down.
+pub fn named_by<'a>(alerts: impl Iterator<Item = &'a Problem>) -> BTreeSet<String> {
     let mut named = BTreeSet::new();
-    for problem in open {
+    for problem in alerts {
         match problem.kind {
             Kind::App => named.extend([problem.subject.clone()]),
             Kind::Host | Kind::Memory => {

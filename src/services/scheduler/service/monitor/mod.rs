@@ -240,7 +240,7 @@ fn observe(
         // The notice of a rehearsal would reach the receivers when it ends.
         findings.extend(backups.problems(&facts.view.state));
     }
-    let named = checker::named_by(notifier.open().iter().map(|(problem, _)| problem));
+    let named = checker::named_by(notifier.unresolved());
     let known =
         Known { retired: notifier.retired_hosts(), named: &named, outages: &mut outages.watch };
     let (mut verdict, quiet) = checker.check(facts, findings, &shared.secrets, known);
