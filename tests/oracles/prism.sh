@@ -3,8 +3,7 @@
 # prints the path of the program. If it is already installed, this only prints the path.
 set -eu
 
-# The newest version needs Node.js 24.
-version=5.14.2
+version=5.16.0
 here=$(cd "$(dirname "$0")/../.." && pwd)
 home=$here/target/oracles/prism-$version
 program=$home/node_modules/.bin/prism

@@ -4,8 +4,8 @@
 set -eu
 
 typescript=7.1.2
-biome=2.6.11
-axe=4.14.1
+biome=2.6.13
+axe=4.14.2
 here=$(cd "$(dirname "$0")/../.." && pwd)
 home=$here/target/oracles/web-$typescript-$biome-$axe
 
