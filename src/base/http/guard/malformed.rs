@@ -8,6 +8,8 @@ use http::{HeaderValue, Method, StatusCode, Version, header};
 
 /// The maximum length of path and query, in bytes.
 const MAX_TARGET: usize = 16 << 10;
+/// The maximum length of the names and values of all headers. hyper may read beyond the limit of its buffer.
+const MAX_HEADER_BYTES: usize = 64 << 10;
 /// All methods that any route supports.
 const METHODS: &str = "GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS";
 
@@ -27,6 +29,11 @@ pub(super) fn reject_malformed(parts: &Parts) -> Option<Response> {
     if target.len() > MAX_TARGET {
         let message = format!("path and query are longer than {MAX_TARGET} bytes");
         return Some(error_response(StatusCode::URI_TOO_LONG, message));
+    }
+    let sizes = parts.headers.iter().map(|(name, value)| name.as_str().len() + value.len());
+    if sizes.sum::<usize>() > MAX_HEADER_BYTES {
+        let message = format!("the headers are longer than {MAX_HEADER_BYTES} bytes");
+        return Some(error_response(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE, message));
     }
     match target.chars().next() {
         Some('/') => None,

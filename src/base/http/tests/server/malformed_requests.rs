@@ -121,7 +121,7 @@ async fn unusual_requests_get_an_error_response() {
         ("HEAD /ping HTTP/1.1|host: localhost||".to_owned(), vec![200]),
         ("GET /%ff/%2f HTTP/1.1|host: localhost||".to_owned(), vec![404]),
         (format!("GET /{} HTTP/1.1|host: localhost||", long(20_000)), vec![414]),
-        (format!("GET /{} HTTP/1.1|host: localhost||", long(100_000)), vec![431]),
+        (format!("GET /{} HTTP/1.1|host: localhost||", long(300_000)), vec![431]),
         (format!("GET / HTTP/1.1|host: localhost|x: {}||", long(100_000)), vec![431]),
         (format!("GET / HTTP/1.1|host: localhost|{many}|"), vec![431]),
         (
