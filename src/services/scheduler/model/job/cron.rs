@@ -55,7 +55,8 @@ impl CronTimes {
         let is_wildcard = |field: &str| field.starts_with(['*', '?']);
         let needs_both_days = is_wildcard(day) || is_wildcard(weekday);
         let parser = CronParser::builder().sloppy_ranges(true).dom_and_dow(needs_both_days).build();
-        let cron = parser.parse(&fields.join(" "));
+        let cron =
+            parser.parse(&format!("{} {}", fields[..5].join(" "), with_steps_to_sunday(weekday)));
         let cron =
             cron.map_err(|error| invalid_field(&parser, &fields).unwrap_or(error.to_string()))?;
         Ok(Self { cron, zone, has_fixed_time: !is_wildcard(minute) && !is_wildcard(hour) })
@@ -118,6 +119,16 @@ pub fn describe_six_fields(text: &str) -> Option<String> {
     let fields = text.split_whitespace().zip(FIELDS);
     let named: Vec<_> = fields.map(|(field, (name, _))| format!("{name} {field}")).collect();
     (named.len() == FIELDS.len()).then(|| named.join(", "))
+}
+
+/// Turns the days of the week `1/2` into `1-7/2`, which includes Sunday. The parser would end at Saturday.
+fn with_steps_to_sunday(weekdays: &str) -> String {
+    let is_one_day = |text: &str| !text.is_empty() && text.chars().all(char::is_alphanumeric);
+    let extend = |part: &str| match part.split_once('/') {
+        Some((first, step)) if is_one_day(first) => format!("{first}-7/{step}"),
+        _ => part.to_owned(),
+    };
+    Vec::from_iter(weekdays.split(',').map(extend)).join(",")
 }
 
 /// Describes the first field that is invalid on its own, since croner's errors name no field.
