@@ -14,6 +14,7 @@ use instant_acme::{
 };
 use mesoform_settings::{AcmeSettings, ExternalAccount};
 use mesoform_tlscert::ServerCertificate;
+use rcgen::{CertificateParams, CertificateSigningRequest, DistinguishedName, KeyPair};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -90,7 +91,8 @@ impl Orderer<'_> {
             *invalid = challenge_errors(&mut order).await;
             return Err(status.err().unwrap_or(Error::Str("the order is invalid")));
         }
-        let key = order.finalize().await?;
+        let (key, request) = new_request(hosts).map_err(other)?;
+        order.finalize_csr(request.der()).await?;
         let chain = order.poll_certificate(&POLLING).await?;
         ServerCertificate::parse(&format!("{key}\n{chain}")).map_err(other)
     }
@@ -133,6 +135,15 @@ impl Orderer<'_> {
         }
         Ok(())
     }
+}
+
+/// Returns a new key as PEM, and the request for its certificate. The ACME client would choose P-384, whose handshakes
+/// take several times as long.
+fn new_request(hosts: &[String]) -> Result<(String, CertificateSigningRequest), rcgen::Error> {
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+    let mut params = CertificateParams::new(hosts)?;
+    params.distinguished_name = DistinguishedName::new();
+    Ok((key.serialize_pem(), params.serialize_request(&key)?))
 }
 
 fn read_key(

@@ -160,6 +160,8 @@ async fn balancers_share_one_order_and_renew() {
         stored[0].0 == stored[1].0 && stored[0].1 && !stored[1].1,
         "only the first one has ordered"
     );
+    let key = rcgen::KeyPair::from_pem(str::from_utf8(&stored[0].0).unwrap()).unwrap();
+    assert_eq!(key.algorithm(), &rcgen::PKCS_ECDSA_P256_SHA256);
 
     let [first, _] = &mut balancers;
     let server_id =
