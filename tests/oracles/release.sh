@@ -22,21 +22,7 @@ program=$home/mesoform-$version-$triple
 build() {
     unset RUSTC_WORKSPACE_WRAPPER
     export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
-    if [ "$commit" = 456984a7 ]; then
-        # The last release mostly has the dependencies of this checkout. With the same profile, flags and features,
-        # cargo reuses those that `tests/run --all` has compiled. Its own crates are not optimised.
-        sed -i '/^\[profile\./,$d' Cargo.toml
-        sed -n '/^\[profile\./,$p' "$here/Cargo.toml" | grep -v '^mesoform' >>Cargo.toml
-        cp "$here/.cargo/config.toml" .cargo/
-        export CARGO_BUILD_BUILD_DIR="$target"
-        # Dependencies get the features of the tests only in a build with a test or an example.
-        mkdir tests/skip/examples
-        echo 'fn main() {}' >tests/skip/examples/empty.rs
-        set -- --profile full --workspace --features mesoform-tests/hosts --bin mesoform --example empty
-    else
-        set -- --package mesoform
-    fi
-    cargo build --locked --target "$triple" --target-dir "$home/build" "$@"
+    cargo build --locked --target "$triple" --target-dir "$home/build" --package mesoform
 }
 
 if [ ! -x "$program" ]; then
