@@ -85,7 +85,7 @@ fn post_app(rig: &Rig, cluster: &Cluster<'_>, host: &Host) -> SystemTime {
     let ca = std::fs::read(cluster.operator_dir().join("ca.crt")).unwrap();
     let requests = async move {
         // The error is ignored: it means that an earlier call has installed the crypto provider.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = std::sync::Arc::unwrap_or_clone(mesoform_tls::provider()).install_default();
         let client = Client::builder().tls_certs_only([Certificate::from_pem(&ca).unwrap()]);
         let client = client.no_proxy().timeout(TIMEOUT).build().unwrap();
         let (user, password) = credentials.split_once(':').unwrap();

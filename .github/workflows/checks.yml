@@ -16,7 +16,7 @@ concurrency:
 
 env:
   # A fixed version, so that the new lints of a new Clippy fail no unrelated pull request.
-  RUSTUP_TOOLCHAIN: 1.95.0
+  RUSTUP_TOOLCHAIN: 1.100.1
   CARGO_INCREMENTAL: 0
 
 jobs:

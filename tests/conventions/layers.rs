@@ -58,6 +58,7 @@ const BASE: &[&str] = &[
     "secret",
     "platform",
     "allocator",
+    "tls",
 ];
 /// The services. They never import each other.
 const SERVICES: &[&str] = &["agent", "balancer", "dns", "master", "overlay", "quorum", "scheduler"];

@@ -22,7 +22,7 @@ pub fn config(
     trust: &Trust,
     identity: Option<&(PathBuf, PathBuf)>,
 ) -> Result<ClientConfig, ClientError> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = mesoform_tls::provider();
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()?;
     let trusting = |trusted| Arc::new(Verifier::new(trusted, &provider));

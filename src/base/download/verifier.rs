@@ -95,7 +95,7 @@ mod tests {
             params.self_signed(&KeyPair::generate().unwrap()).unwrap().der().clone()
         });
         let verifier =
-            Verifier::new(vec![good.clone(), expired.clone()], &crypto::ring::default_provider());
+            Verifier::new(vec![good.clone(), expired.clone()], &mesoform_tls::provider());
         let accepts = |certificate, name: &str| {
             let name = name.try_into().unwrap();
             verifier.verify_server_cert(certificate, &[], &name, &[], UnixTime::now()).is_ok()

@@ -55,11 +55,13 @@ impl ExternalIdentity {
     /// # Errors
     /// The CA certificate is unusable.
     pub fn client_config(&self, alpn: &[&[u8]]) -> Result<Arc<ClientConfig>> {
-        let roots =
-            WebPkiServerVerifier::builder_with_provider(self.roots.clone(), tls::provider())
-                .build()
-                .map_err(IdentityError::tls)?;
-        let builder = ClientConfig::builder_with_provider(tls::provider())
+        let roots = WebPkiServerVerifier::builder_with_provider(
+            self.roots.clone(),
+            mesoform_tls::provider(),
+        )
+        .build()
+        .map_err(IdentityError::tls)?;
+        let builder = ClientConfig::builder_with_provider(mesoform_tls::provider())
             .with_protocol_versions(&[&TLS13, &TLS12])
             .map_err(IdentityError::tls)?
             .with_webpki_verifier(roots);

@@ -106,8 +106,10 @@ impl Identity {
         clients: ClientCertificates,
         alpn: &[&[u8]],
     ) -> Result<Arc<ServerConfig>> {
-        let verifier =
-            WebPkiClientVerifier::builder_with_provider(self.roots.clone(), tls::provider());
+        let verifier = WebPkiClientVerifier::builder_with_provider(
+            self.roots.clone(),
+            mesoform_tls::provider(),
+        );
         let (verifier, versions) = match clients {
             ClientCertificates::Required => (verifier, &[&TLS13][..]),
             ClientCertificates::Optional => {
@@ -115,7 +117,7 @@ impl Identity {
             }
             ClientCertificates::OptionalTls13 => (verifier.allow_unauthenticated(), &[&TLS13][..]),
         };
-        let mut config = ServerConfig::builder_with_provider(tls::provider())
+        let mut config = ServerConfig::builder_with_provider(mesoform_tls::provider())
             .with_protocol_versions(versions)
             .map_err(IdentityError::tls)?
             .with_client_cert_verifier(verifier.build().map_err(IdentityError::tls)?)
@@ -142,7 +144,7 @@ impl Identity {
     pub fn client_config_to(&self, roles: &[Role], alpn: &[&[u8]]) -> Result<Arc<ClientConfig>> {
         let cluster = self.cluster().to_owned();
         let verifier = RoleVerifier::new(self.roots.clone(), cluster, roles)?;
-        let mut config = ClientConfig::builder_with_provider(tls::provider())
+        let mut config = ClientConfig::builder_with_provider(mesoform_tls::provider())
             .with_protocol_versions(&[&TLS13])
             .map_err(IdentityError::tls)?
             .dangerous()

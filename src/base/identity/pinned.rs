@@ -24,7 +24,7 @@ pub fn pinned_client_config(
         return Err(IdentityError::Untrusted { cause });
     }
     let verifier = RoleVerifier::new(tls::root_store(vec![root])?, cluster.to_owned(), roles)?;
-    let mut config = ClientConfig::builder_with_provider(tls::provider())
+    let mut config = ClientConfig::builder_with_provider(mesoform_tls::provider())
         .with_protocol_versions(&[&TLS13])
         .map_err(IdentityError::tls)?
         .dangerous()

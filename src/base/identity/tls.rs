@@ -1,16 +1,11 @@
 use crate::{IdentityError, Result, Secret};
+use mesoform_tls::provider;
 use rustls::RootCertStore;
-use rustls::crypto::{CryptoProvider, ring};
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use std::path::Path;
 use std::sync::Arc;
-
-/// The crypto provider of all TLS configurations. rustls's process-wide default is not set.
-pub(crate) fn provider() -> Arc<CryptoProvider> {
-    Arc::new(ring::default_provider())
-}
 
 pub(crate) fn root_store(roots: Vec<CertificateDer<'static>>) -> Result<Arc<RootCertStore>> {
     let mut store = RootCertStore::empty();

@@ -1,4 +1,4 @@
-use crate::{IdentityError, Result, Role, peer_of, tls};
+use crate::{IdentityError, Result, Role, peer_of};
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::{
@@ -24,7 +24,7 @@ impl RoleVerifier {
         cluster: String,
         roles: &[Role],
     ) -> Result<Arc<Self>> {
-        let inner = WebPkiServerVerifier::builder_with_provider(roots, tls::provider())
+        let inner = WebPkiServerVerifier::builder_with_provider(roots, mesoform_tls::provider())
             .build()
             .map_err(IdentityError::tls)?;
         Ok(Arc::new(Self { inner, cluster, roles: roles.to_vec() }))

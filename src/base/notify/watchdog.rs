@@ -36,7 +36,7 @@ pub async fn feed_watchdog<F: Future>(runtimes: &[Handle], probe: impl Fn() -> F
     let (answers, receiver) = sync_channel(1);
     match start(receiver) {
         Ok(true) => {}
-        Ok(false) => return std::future::pending().await,
+        Ok(false) => std::future::pending().await,
         Err(error) => tracing::warn!(%error, "cannot start the watchdog"),
     }
     loop {

@@ -49,11 +49,11 @@ impl Journal {
 
 fn ends_with_partial_line(file: &File) -> io::Result<bool> {
     let length = file.metadata()?.len();
-    let mut last = [b'\n'];
+    let mut last = *b"\n";
     if length > 0 {
         file.read_exact_at(&mut last, length - 1)?;
     }
-    Ok(last != [b'\n'])
+    Ok(last != *b"\n")
 }
 
 /// Reads a journal while a job writes it. The open file remains readable after its folder was

@@ -98,7 +98,9 @@ impl<'a> Composer<'a> {
             match self.parser.next_event().transpose().map_err(|e| syntax_error(&e))? {
                 None => return Ok(None),
                 Some((event, span)) if event.is_node() => return Ok(Some((event, span))),
-                Some(end @ (Event::SequenceEnd | Event::MappingEnd, _)) => return Ok(Some(end)),
+                Some(end @ (Event::SequenceEnd { .. } | Event::MappingEnd { .. }, _)) => {
+                    return Ok(Some(end));
+                }
                 Some(_) => {}
             }
         }
@@ -126,15 +128,15 @@ impl<'a> Composer<'a> {
     fn node_without_check(&mut self, event: Event<'a>, span: &Span) -> Result<Node, YamlError> {
         let at = position(&span.start);
         let (node, anchor) = match event {
-            Event::Alias(id) => {
+            Event::Alias { anchor_id: id, .. } => {
                 let node = self.anchors.get(&id).cloned();
                 let node = node.ok_or_else(|| error(span, "an alias refers to itself"))?;
                 self.count_copy(&node, self.depth, span)?;
                 return Ok(node);
             }
-            Event::Scalar(text, style, anchor, tag) => {
+            Event::Scalar { value: text, style, anchor_id: anchor, tag, .. } => {
                 let text = self.without_added_break(&text, style, span);
-                let is_plain = style == ScalarStyle::Plain;
+                let is_plain = matches!(style, ScalarStyle::Plain { .. });
                 let is_typed = is_plain && tag.is_none();
                 let value = if is_typed { plain_scalar(text) } else { text.into() };
                 let data = self.with_tag(Data::Plain(value), tag.as_deref(), span)?;
@@ -147,11 +149,11 @@ impl<'a> Composer<'a> {
                 let stored = typed.as_ref().and_then(stored_key);
                 (Node { data, source_text: is_plain.then(|| Box::from(text)), stored, at }, anchor)
             }
-            Event::SequenceStart(_, anchor, tag) => {
+            Event::SequenceStart { anchor_id: anchor, tag, .. } => {
                 let data = Data::List(self.sequence()?);
                 (Node::new(self.with_tag(data, tag.as_deref(), span)?, at), anchor)
             }
-            Event::MappingStart(_, anchor, tag) => {
+            Event::MappingStart { anchor_id: anchor, tag, .. } => {
                 let data = Data::Map(self.entries()?);
                 (Node::new(self.with_tag(data, tag.as_deref(), span)?, at), anchor)
             }
@@ -167,7 +169,7 @@ impl<'a> Composer<'a> {
     /// If the document ends with a block scalar such as `|` and has no final line break, the parser
     /// adds a line break to the value. This function removes it, since PyYAML adds none.
     fn without_added_break<'t>(&self, text: &'t str, style: ScalarStyle, span: &Span) -> &'t str {
-        let is_block = matches!(style, ScalarStyle::Literal | ScalarStyle::Folded);
+        let is_block = matches!(style, ScalarStyle::Literal { .. } | ScalarStyle::Folded { .. });
         match is_block
             && self.unterminated_end.is_some()
             && span.end.byte_offset() == self.unterminated_end
@@ -211,7 +213,7 @@ impl<'a> Composer<'a> {
         let mut items = Vec::new();
         loop {
             match self.next_or_error()? {
-                (Event::SequenceEnd, _) => return Ok(items),
+                (Event::SequenceEnd { .. }, _) => return Ok(items),
                 (event, span) => items.push(self.node(event, &span)?),
             }
         }
@@ -221,7 +223,7 @@ impl<'a> Composer<'a> {
         let (mut explicit, mut merged) = (Vec::new(), Vec::new());
         loop {
             let (event, span) = self.next_or_error()?;
-            if event == Event::MappingEnd {
+            if matches!(event, Event::MappingEnd { .. }) {
                 if merged.is_empty() {
                     return Ok(self.distinct(explicit, 0));
                 }
@@ -229,8 +231,10 @@ impl<'a> Composer<'a> {
                 merged.append(&mut explicit);
                 return Ok(self.distinct(merged, merged_count));
             }
-            let is_merge =
-                matches!(&event, Event::Scalar(text, ScalarStyle::Plain, ..) if text == "<<");
+            let is_merge = matches!(
+                &event,
+                Event::Scalar { value, style: ScalarStyle::Plain { .. }, .. } if value == "<<"
+            );
             let entry = self.key(event, &span)?;
             let (event, value_span) = self.next_or_error()?;
             let node = self.node(event, &value_span)?;
@@ -247,7 +251,13 @@ impl<'a> Composer<'a> {
         let at = position(&span.start);
         let node = Node::new(Data::Plain(Value::Null), at);
         // Fast path that avoids a copy: nearly all keys are plain strings without an anchor (0) or a tag.
-        if let Event::Scalar(text, ScalarStyle::Plain, 0, None) = &event
+        if let Event::Scalar {
+            value: text,
+            style: ScalarStyle::Plain { .. },
+            anchor_id: 0,
+            tag: None,
+            ..
+        } = &event
             && let Value::String(key) = plain_scalar(text)
             && beyond_json(text).is_none()
         {

@@ -3,7 +3,6 @@
 
 use mesoform_client::AnyCertificate;
 use rustls::ClientConfig;
-use rustls::crypto::ring;
 use rustls::pki_types::ServerName;
 use std::io;
 use std::net::IpAddr;
@@ -25,7 +24,7 @@ fn unverified_tls() -> io::Result<Arc<ClientConfig>> {
     if let Some(config) = CONFIG.get() {
         return Ok(config.clone());
     }
-    let provider = Arc::new(ring::default_provider());
+    let provider = mesoform_tls::provider();
     let config = ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
         .map_err(io::Error::other)?

@@ -64,11 +64,11 @@ impl Bridge {
         let (index, gateway) = (bridge.header.index, subnet.gateway().into());
         let has_address = netlink::addresses(kernel).await?.contains(&(gateway, index));
         if is_known && !has_address {
-            let add = kernel.address().add(index, gateway, subnet.net().prefix_len());
+            let add = kernel.address().add_ip(index, gateway, subnet.net().prefix_len());
             request("add the address of the bridge", add.execute()).await?;
         }
         if !is_up(&bridge) {
-            let start = LinkUnspec::new_with_index(index).up().build();
+            let start = LinkUnspec::new_with_ifindex(index).up().build();
             request("start the bridge", kernel.link().set(start).execute()).await?;
         }
         if !is_known && !has_address {
@@ -88,7 +88,7 @@ impl Bridge {
 
     /// Keeps the MAC address, which the containers have in their caches.
     async fn create(&self, kernel: &Handle) -> Result<Option<LinkMessage>> {
-        let mut link = LinkBridge::new(BRIDGE_INTERFACE).build();
+        let mut link = LinkBridge::new(BRIDGE_INTERFACE).up().build();
         let old = self.seen.iter().flat_map(|(_, bridge)| &bridge.attributes);
         let is_kept = |attribute: &&LinkAttribute| {
             matches!(attribute, LinkAttribute::Address(_) | LinkAttribute::Mtu(_))
@@ -111,7 +111,7 @@ impl Bridge {
                 ports.insert(index);
             } else if self.ports.contains(&index) && controller.is_none_or(|found| found == bridge)
             {
-                let attach = LinkUnspec::new_with_index(index).controller(bridge).up().build();
+                let attach = LinkUnspec::new_with_ifindex(index).controller(bridge).up().build();
                 request("attach a container", kernel.link().set(attach).execute()).await?;
                 ports.insert(index);
                 has_changed = true;

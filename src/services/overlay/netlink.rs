@@ -1,7 +1,7 @@
 //! Requests about the kernel's interfaces, addresses and routes.
 
 use crate::error::{OverlayError, Result};
-use futures::TryStreamExt;
+use futures::{Stream, TryStreamExt};
 use mesoform_subnets::Ipv4Net;
 use nix::errno::Errno;
 use rtnetlink::packet_route::AddressFamily;
@@ -15,6 +15,7 @@ use std::time::Duration;
 
 /// Time limit for a request. Requests wait while another process changes the kernel's network.
 const TIMEOUT: Duration = Duration::from_secs(30);
+const DUMP_PAUSE: Duration = Duration::from_millis(10);
 
 /// Connects to the kernel. The connection ends with the last clone of the handle.
 pub fn connect() -> Result<Handle> {
@@ -38,20 +39,40 @@ pub async fn request<T>(
     Err(OverlayError::Kernel { action, cause })
 }
 
+/// Reads a whole list. The kernel interrupts a long one if it changes meanwhile, as when a container starts.
+pub async fn dump<T, List>(action: &'static str, list: impl Fn() -> List) -> Result<Vec<T>>
+where
+    List: Stream<Item = std::result::Result<T, rtnetlink::Error>>,
+{
+    let read_whole = async {
+        loop {
+            match list().try_collect().await {
+                Err(rtnetlink::Error::IncompleteDump) => {}
+                // The kernel is still sending the rest of an interrupted list.
+                Err(rtnetlink::Error::NetlinkError(error))
+                    if error.to_io().kind() == io::ErrorKind::ResourceBusy => {}
+                result => return result,
+            }
+            tokio::time::sleep(DUMP_PAUSE).await;
+        }
+    };
+    request(action, read_whole).await
+}
+
 pub fn has_errno(error: &OverlayError, errno: Errno) -> bool {
     matches!(error, OverlayError::Kernel { cause, .. } if cause.raw_os_error() == Some(errno as i32))
 }
 
 pub async fn link_by_name(kernel: &Handle, name: &str) -> Result<Option<LinkMessage>> {
-    link(kernel.link().get().match_name(name)).await
+    link(kernel.link().dump().match_name(name)).await
 }
 
 pub async fn link_by_index(kernel: &Handle, index: u32) -> Result<Option<LinkMessage>> {
-    link(kernel.link().get().match_index(index)).await
+    link(kernel.link().dump().match_ifindex(index)).await
 }
 
 pub async fn links(kernel: &Handle) -> Result<Vec<LinkMessage>> {
-    request("read the interfaces", kernel.link().get().execute().try_collect()).await
+    dump("read the interfaces", || kernel.link().dump().execute()).await
 }
 
 async fn link(get: rtnetlink::LinkGetRequest) -> Result<Option<LinkMessage>> {
@@ -71,7 +92,7 @@ pub async fn start(kernel: &Handle, link: &LinkMessage, mtu: u32) -> Result<bool
     if is_up(link) && mtu_of(link) == Some(mtu) {
         return Ok(false);
     }
-    let change = LinkUnspec::new_with_index(link.header.index).mtu(mtu).up().build();
+    let change = LinkUnspec::new_with_ifindex(link.header.index).mtu(mtu).up().build();
     request("start an interface", kernel.link().set(change).execute()).await?;
     Ok(true)
 }
@@ -85,8 +106,7 @@ pub fn mtu_of(link: &LinkMessage) -> Option<u32> {
 
 /// The host's addresses of global scope, with the index of their interface.
 pub async fn addresses(kernel: &Handle) -> Result<Vec<(IpAddr, u32)>> {
-    let list = kernel.address().get().execute().try_collect::<Vec<_>>();
-    let all = request("read the addresses", list).await?;
+    let all = dump("read the addresses", || kernel.address().dump().execute()).await?;
     let global = all.iter().filter(|message| message.header.scope == AddressScope::Universe);
     let addresses = global.filter_map(|message| {
         // On a point-to-point link, `Address` is the other end, and the later `Local` is this host.
@@ -102,10 +122,8 @@ pub async fn addresses(kernel: &Handle) -> Result<Vec<(IpAddr, u32)>> {
 
 /// The routes of all tables, without the entries in which the kernel remembers the MTU of a path.
 pub async fn routes(kernel: &Handle, family: AddressFamily) -> Result<Vec<RouteMessage>> {
-    let mut query = RouteMessage::default();
-    query.header.address_family = family;
-    let list = kernel.route().get(query).execute().try_collect::<Vec<_>>();
-    let mut routes = request("read the routes", list).await?;
+    let list = || kernel.route().dump().match_family(family).execute();
+    let mut routes = dump("read the routes", list).await?;
     routes.retain(|route| !route.header.flags.contains(RouteFlags::Cloned));
     Ok(routes)
 }

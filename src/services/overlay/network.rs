@@ -8,8 +8,8 @@ use crate::wireguard::{self, WireGuard};
 use crate::{filter, netlink, offload, vxlan};
 use mesoform_nftables::{Connection, Table};
 use nix::errno::Errno;
+use nix::libc::NETLINK_NETFILTER;
 use rtnetlink::Handle;
-use rtnetlink::sys::protocols::NETLINK_NETFILTER;
 use rtnetlink::sys::{AsyncSocket as _, AsyncSocketExt as _, TokioSocket};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -175,8 +175,8 @@ impl Network {
     /// Writes the filter again as soon as another program removes it, which Linux allows before 6.9.
     pub async fn guard_filter(&self) -> io::Result<()> {
         let (Some(kernel), Some(table)) = (&self.nftables, &self.filter) else { return Ok(()) };
-        let mut changes = TokioSocket::new(NETLINK_NETFILTER)?;
-        changes.socket_mut().bind_auto()?;
+        let changes = TokioSocket::new(NETLINK_NETFILTER)?;
+        changes.socket_ref().bind_auto()?;
         changes.socket_ref().set_no_enobufs(true)?;
         changes.socket_ref().add_membership(FILTER_CHANGES)?;
         loop {

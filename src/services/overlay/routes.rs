@@ -76,7 +76,7 @@ pub async fn update(kernel: &Handle, interfaces: Interfaces, topology: &Topology
         if present.contains(&(key(&route), index)) {
             continue;
         }
-        match request("add a route", kernel.route().add(route).replace().execute()).await {
+        match request("add a route", kernel.route().replace(route).execute()).await {
             Ok(()) => has_changed = true,
             // The engine has just removed its bridge.
             Err(_) if index == interfaces.bridge => {}
@@ -100,7 +100,7 @@ fn wanted(interfaces: Interfaces, topology: &Topology) -> Vec<RouteMessage> {
     let Interfaces { vxlan, wireguard, bridge } = interfaces;
     let (own, mut routes) = (topology.subnet.gateway(), Vec::new());
     let route = |to: Ipv4Net, index| {
-        RouteMessageBuilder::<Ipv4Addr>::new()
+        RouteMessageBuilder::<Ipv4Addr>::new_static()
             .destination_prefix(to.network(), to.prefix_len())
             .output_interface(index)
     };

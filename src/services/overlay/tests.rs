@@ -347,3 +347,23 @@ fn name_with_a_loopback_address_is_replaced() {
         a.run(async move |network| own_address(&network.kernel, "127.0.1.1", &masters).await);
     assert_eq!(found.unwrap().to_string(), IPV4[0]);
 }
+
+/// The kernel sends a long list in parts, and interrupts it if it changes between them.
+#[test]
+#[ignore = "needs root"]
+fn all_interfaces_are_read_while_others_come_and_go() {
+    const PAIRS: usize = 60;
+    let Some(host) = Host::new() else { return };
+    for number in 0..PAIRS {
+        host.ip(&format!("link add a{number} type veth peer name b{number}"));
+    }
+    host.run(async |network| {
+        let changes = "for i in $(seq 30); do ip link add c type veth peer name d && ip link del c || exit; done";
+        let mut changing = Command::new("sh").args(["-c", changes]).spawn().unwrap();
+        while changing.try_wait().unwrap().is_none() {
+            let links = crate::netlink::links(&network.kernel).await.unwrap();
+            assert!(links.len() > 2 * PAIRS, "{} interfaces", links.len());
+        }
+        assert!(changing.wait().unwrap().success());
+    });
+}

@@ -7,7 +7,6 @@
 use crate::error::{OverlayError, Result};
 use crate::netlink::{self, has_errno, request};
 use crate::topology::Topology;
-use futures::TryStreamExt;
 use mesoform_nftables::matches::octets;
 use mesoform_subnets::{Subnet, VXLAN_INTERFACE};
 use nix::errno::Errno;
@@ -16,7 +15,7 @@ use rtnetlink::packet_route::link::{InfoData, InfoVxlan, LinkAttribute, LinkInfo
 use rtnetlink::packet_route::neighbour::{
     NeighbourAddress, NeighbourAttribute, NeighbourFlags, NeighbourMessage, NeighbourState,
 };
-use rtnetlink::{Handle, LinkVxlan};
+use rtnetlink::{Handle, LinkVxlan, NeighbourMessageBuilder};
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::net::{IpAddr, UdpSocket};
@@ -54,7 +53,8 @@ pub async fn update(kernel: &Handle, link: &LinkMessage, topology: &Topology) ->
 
 pub async fn remove(kernel: &Handle) -> Result<()> {
     let Some(link) = netlink::link_by_name(kernel, VXLAN_INTERFACE).await? else { return Ok(()) };
-    request("remove the VXLAN interface", kernel.link().del(link.header.index).execute()).await
+    request("remove the VXLAN interface", kernel.link().del_ifindex(link.header.index).execute())
+        .await
 }
 
 /// A locally administered address that contains the gateway address, so that hosts need not exchange it.
@@ -114,21 +114,20 @@ async fn update_neighbours(
         ((mac_address(*subnet), octets(address)), address)
     };
     let mut missing: BTreeMap<_, _> = peers.iter().map(entry).collect();
-    let list = kernel.neighbours().get().set_address_family(family).execute();
-    for found in request("read the neighbours", list.try_collect::<Vec<_>>()).await? {
+    let list = || kernel.neighbour().dump().match_family(family).execute();
+    for found in netlink::dump("read the neighbours", list).await? {
         let is_own = found.header.ifindex == index
             && u16::from(found.header.state) & u16::from(NeighbourState::Permanent) != 0;
         if is_own && missing.remove(&addresses_of(&found)).is_none() {
-            request("remove a neighbour", kernel.neighbours().del(found).execute()).await?;
+            request("remove a neighbour", kernel.neighbour().del(found).execute()).await?;
         }
     }
     let has_changed = !missing.is_empty();
     for ((mac, _), address) in missing {
-        let add = match is_forwarding {
-            true => kernel.neighbours().add_bridge(index, &mac).flags(NeighbourFlags::Own),
-            false => kernel.neighbours().add(index, address).link_layer_address(&mac),
-        };
-        request("add a neighbour", add.destination(address).replace().execute()).await?;
+        let flags = if is_forwarding { NeighbourFlags::Own } else { NeighbourFlags::empty() };
+        let entry = NeighbourMessageBuilder::new().ifindex(index).family(family).flags(flags);
+        let entry = entry.link_layer_address(&mac).destination(address).build();
+        request("add a neighbour", kernel.neighbour().replace(entry).execute()).await?;
     }
     Ok(has_changed)
 }

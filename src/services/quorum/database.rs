@@ -1,7 +1,7 @@
 //! Opens a voter's databases and verifies their checksums.
 
 use crate::error::{QuorumError, Result};
-use redb::{Database, ReadableDatabase, TableDefinition, TableError};
+use redb::{Database, ReadableDatabase, ReadableTable as _, TableDefinition, TableError};
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
 use std::fmt::Display;
@@ -107,7 +107,7 @@ fn shrink(path: &Path, database: &mut Database) -> std::result::Result<(), Strin
     if used.map_err(|e| e.to_string())? > size / 2 {
         return Ok(());
     }
-    database.compact().map_err(|e| e.to_string())?;
+    database.compact(redb::CompactionMode::Balanced).map_err(|e| e.to_string())?;
     let compacted_size = std::fs::metadata(path).map_or(0, |file| file.len());
     tracing::info!(
         path = %path.display(),

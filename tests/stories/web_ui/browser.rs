@@ -47,7 +47,7 @@ impl Browser {
         }
         // The cluster has its own CA.
         capabilities.accept_insecure_certs(true).unwrap();
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = std::sync::Arc::unwrap_or_clone(mesoform_tls::provider()).install_default();
         let client = reqwest::Client::builder().no_proxy().timeout(TIMEOUT).build().unwrap();
         let runtime =
             rig.inside(|| Builder::new_multi_thread().worker_threads(1).enable_all().build());

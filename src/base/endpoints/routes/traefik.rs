@@ -10,7 +10,7 @@ const RESTRICTING_WORDS: [&str; 4] = ["auth", "whitelist", "allowlist", "plugin"
 pub(super) fn restricting_label(labels: &Labels) -> Option<&str> {
     let own = labels.iter().filter_map(|(name, value)| {
         let rest = name.to_ascii_lowercase().strip_prefix("traefik.")?.to_owned();
-        Some((name.as_str(), rest, value.trim())).filter(|_| !value.trim().is_empty())
+        (!value.trim().is_empty()).then_some((name.as_str(), rest, value.trim()))
     });
     let own: Vec<_> = own.collect();
     // A middleware that the app defines itself has its own labels, which are checked too.

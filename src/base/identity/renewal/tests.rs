@@ -79,7 +79,11 @@ fn renewal_never_changes_role_or_host() {
     for uri in ["mesoform://demo/operator/h1", "mesoform://demo/agent/h2"] {
         params.subject_alt_names.push(SanType::URI(uri.try_into().unwrap()));
     }
-    let csr = params.serialize_request(&KeyPair::generate().unwrap()).unwrap().pem().unwrap();
+    let csr = params
+        .serialize_request(&KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap())
+        .unwrap()
+        .pem()
+        .unwrap();
     let presented = certificate(Role::Agent, fixture.now, 10);
     let approved = approve_renewal(&presented, &csr, &fixture.master_ca, fixture.now).unwrap();
     let chain = fixture.master_ca.sign(&approved, fixture.now).unwrap();
@@ -190,7 +194,7 @@ fn only_a_master_ca_is_accepted() {
 fn certificates_of_a_ca_below_a_master_ca_are_refused() {
     let fixture = Fixture::new();
     let approved = fixture.approve_renewal(&certificate(Role::Agent, fixture.now, 10)).unwrap();
-    let sub_ca_key = KeyPair::generate().unwrap();
+    let sub_ca_key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let request = KeyRequest::renew(&crate::Secret::new(sub_ca_key.serialize_pem())).unwrap();
     let grant = CertificateSpec::new(Role::Issuer, "evil");
     let key = verified_key(&request.csr_pem).unwrap();

@@ -26,7 +26,7 @@ fn only_the_key_of_a_request_is_used() {
     params.distinguished_name.push(DnType::CommonName, "operator@evil");
     let uri = "mesoform://demo/operator/evil".try_into().unwrap();
     params.subject_alt_names.push(SanType::URI(uri));
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let csr = params.serialize_request(&key).unwrap().pem().unwrap();
     let chain = authority.sign(&csr, &CertificateSpec::new(Role::Agent, "h1")).unwrap();
     let info = inspect(&chain, authority.certificate_pem()).unwrap();
@@ -91,7 +91,7 @@ fn certificates_in_a_folder_are_inspected() {
 #[test]
 fn leaf_certificate_cannot_sign() {
     let authority = Authority::create("demo").unwrap();
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let request = KeyRequest::renew(&Secret::new(key.serialize_pem())).unwrap();
     let leaf = authority.sign(&request.csr_pem, &grant(Role::Agent)).unwrap();
     let issuer = rcgen::Issuer::from_ca_cert_pem(&leaf, key).unwrap();

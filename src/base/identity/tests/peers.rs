@@ -148,7 +148,7 @@ async fn client_certificate_is_optional_only_where_configured() {
     let authority = Authority::create("demo").unwrap();
     let server = identity(&authority, Role::Master);
     let roots = x509::certificates(authority.certificate_pem(), "ca").unwrap();
-    let without_certificate = rustls::ClientConfig::builder_with_provider(tls::provider())
+    let without_certificate = rustls::ClientConfig::builder_with_provider(mesoform_tls::provider())
         .with_protocol_versions(&[&rustls::version::TLS12, &rustls::version::TLS13])
         .unwrap()
         .with_root_certificates(tls::root_store(roots).unwrap())

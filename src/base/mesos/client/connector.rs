@@ -118,7 +118,7 @@ fn http_client(options: &ClientOptions) -> Result<Client, ClientError> {
 
 /// reqwest requires a TLS configuration even for plain HTTP.
 fn empty_tls_config() -> Result<rustls::ClientConfig, ClientError> {
-    let provider = std::sync::Arc::new(rustls::crypto::ring::default_provider());
+    let provider = mesoform_tls::provider();
     Ok(rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|e| ClientError::Setup { cause: e.to_string() })?

@@ -139,7 +139,7 @@ fn trusting(ca_file: Option<&Path>) -> anyhow::Result<Arc<ClientConfig>> {
     } else {
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     }
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = mesoform_tls::provider();
     let builder = ClientConfig::builder_with_provider(provider);
     let builder = builder.with_safe_default_protocol_versions()?;
     Ok(Arc::new(builder.with_root_certificates(roots).with_no_client_auth()))

@@ -135,7 +135,7 @@ impl Files {
             let name =
                 if is_stdin { "standard input".to_owned() } else { path.display().to_string() };
             let (apps, jobs) = (self.definitions.len(), self.jobs.len());
-            match read_text(Some(path.as_path()).filter(|_| !is_stdin)) {
+            match read_text((!is_stdin).then_some(path.as_path())) {
                 // The export of a Chronos without jobs, after that of Marathon.
                 Ok(text) if text.trim() == "[]" && apps + jobs > 0 => {}
                 Ok(text) => self.add_file(&name, &text),

@@ -246,7 +246,7 @@ fn rule_options(arguments: &Arguments, jump: Option<String>, is_ipv6: bool) -> V
     rule.add("--src-range", text("src_range"));
     rule.add("--dst-range", text("dst_range"));
     if let Some(set) = text("match_set") {
-        rule.add("-m", Some("set".to_owned()).filter(|_| !has_match("set")));
+        rule.add("-m", (!has_match("set")).then(|| "set".to_owned()));
         rule.add("--match-set", Some(set));
         rule.0.extend(text("match_set_flags"));
     }

@@ -57,7 +57,12 @@ pub(super) fn default_acl_mode(folder: &Path) -> Option<u32> {
     // After the version, each entry has a tag and permissions of two bytes each, and an id.
     let entries = value.get(4..length)?;
     let bits = |tag| {
-        entries.chunks_exact(8).find(|entry| entry[0] == tag).map(|entry| u32::from(entry[2]))
+        entries
+            .as_chunks::<8>()
+            .0
+            .iter()
+            .find(|entry| entry[0] == tag)
+            .map(|entry| u32::from(entry[2]))
     };
     Some(bits(OWNER)? << 6 | bits(MASK).or_else(|| bits(GROUP))? << 3 | bits(OTHERS)?)
 }

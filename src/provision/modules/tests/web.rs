@@ -28,7 +28,7 @@ pub fn serve<T: AsRef<[u8]>>(response: impl Fn(&str) -> T + Send + 'static) -> S
 pub fn serve_untrusted(response: impl Fn(&str) -> String + Send + 'static) -> String {
     let certificate = CertificateDer::from_pem_slice(include_bytes!("certificates/web.crt"));
     let key = PrivateKeyDer::from_pem_slice(include_bytes!("certificates/web.key")).unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = mesoform_tls::provider();
     let config =
         ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let config = config.unwrap().with_no_client_auth();

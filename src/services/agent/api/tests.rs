@@ -37,7 +37,9 @@ impl TestApi {
         let (connection, connected) =
             watch::channel(ConnectionState::Searching { last_error: None });
         let (_condition, condition) = watch::channel(HostCondition::default());
-        let tls = rustls::ClientConfig::builder()
+        let tls = rustls::ClientConfig::builder_with_provider(mesoform_tls::provider())
+            .with_safe_default_protocol_versions()
+            .unwrap()
             .with_root_certificates(rustls::RootCertStore::empty())
             .with_no_client_auth();
         let router = router(Api {

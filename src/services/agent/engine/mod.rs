@@ -13,9 +13,9 @@ pub use find::{SearchResult, find, sockets};
 pub use images::{PulledImage, SPARE_IMAGES};
 pub use socket::SocketState;
 
+use bollard::Docker;
 use bollard::models::{ContainerInspectResponse, ImageInspect};
-use bollard::query_parameters::InspectContainerOptions;
-use bollard::{API_DEFAULT_VERSION, Docker};
+use bollard::query_parameters::{InspectContainerOptions, InspectImageOptions};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -80,10 +80,10 @@ impl Engine {
     pub async fn connect(socket: &Path) -> Result<Self, EngineError> {
         let path =
             socket.to_str().ok_or_else(|| EngineError::InvalidPath { path: socket.to_owned() })?;
-        // bollard requires an API version but does not send it, so each engine uses its default version.
-        let docker =
-            Docker::connect_with_unix(path, SLOW_REQUEST_TIMEOUT.as_secs(), API_DEFAULT_VERSION)
-                .map_err(|e| EngineError::of(socket, &e))?;
+        // This client sends no API version, so each engine uses its own. An older engine would refuse that of bollard.
+        let docker = Docker::connect_with_host(&format!("unix://{path}"))
+            .map_err(|e| EngineError::of(socket, &e))?
+            .with_timeout(SLOW_REQUEST_TIMEOUT);
         let engine = Self { docker, socket: socket.to_owned() };
         // Unlike `/version`, for which Docker runs other programs, a ping takes less than a
         // millisecond.
@@ -126,7 +126,9 @@ impl Engine {
     /// # Errors
     /// The engine does not answer.
     pub async fn find_image(&self, name: &str) -> Result<Option<ImageInspect>, EngineError> {
-        let inspect = |docker: Docker| async move { docker.inspect_image(name).await };
+        let inspect = |docker: Docker| async move {
+            docker.inspect_image(name, None::<InspectImageOptions>).await
+        };
         match self.send_request(REQUEST_TIMEOUT, inspect).await {
             Ok(image) => Ok(Some(image)),
             Err(EngineError::NotFound { .. }) => Ok(None),

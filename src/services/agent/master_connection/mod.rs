@@ -271,7 +271,7 @@ mod tests {
 
     /// Settings for a client that connects to no server.
     pub(super) fn unused_tls() -> ClientConfig {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = mesoform_tls::provider();
         let tls = ClientConfig::builder_with_provider(provider);
         let tls = tls.with_safe_default_protocol_versions().unwrap();
         tls.with_root_certificates(rustls::RootCertStore::empty()).with_no_client_auth()

@@ -42,8 +42,7 @@ impl Entry {
         self.line.reserve_exact(parts.iter().map(|it| it.len()).sum::<usize>().min(MAX_LINE_BYTES));
         for part in parts {
             let room = MAX_LINE_BYTES - self.line.len();
-            let end = (0..=part.len().min(room)).rfind(|end| part.is_char_boundary(*end));
-            self.line.push_str(&part[..end.unwrap_or_default()]);
+            self.line.push_str(&part[..part.floor_char_boundary(room)]);
         }
     }
 

@@ -32,7 +32,7 @@ pub(crate) struct HttpProtocols {
 
 impl HttpProtocols {
     pub fn new(state: &State) -> Result<Self, rustls::Error> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = mesoform_tls::provider();
         let mut tls = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .with_no_client_auth()

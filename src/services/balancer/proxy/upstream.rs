@@ -96,6 +96,7 @@ impl Upstream {
 
     /// The error contains the request if none of it was sent. `may_fill_window`: the instance's
     /// kernel may be unable to hold all that follows.
+    #[expect(clippy::result_large_err, reason = "the error is hyper's, and returns the request")]
     pub fn send(
         &mut self,
         request: Request<RequestBody>,

@@ -6,7 +6,7 @@
 use crate::DnsError;
 use nix::net::if_::if_nametoindex;
 use rtnetlink::packet_route::address::AddressScope;
-use rtnetlink::{Handle, LinkUnspec, LinkVeth};
+use rtnetlink::{AddressMessageBuilder, Handle, LinkUnspec, LinkVeth};
 use std::error::Error;
 use std::net::IpAddr;
 
@@ -26,13 +26,13 @@ pub async fn create(address: IpAddr) -> Result<(), DnsError> {
             netlink.link().add(LinkVeth::new(NAME, PEER).build()).execute().await?;
         }
         let prefix = if address.is_ipv4() { 32 } else { 128 };
-        let mut request = netlink.address().add(if_nametoindex(NAME)?, address, prefix).replace();
+        let message = AddressMessageBuilder::<IpAddr>::new().address(address, prefix);
         // The kernel may use a global address as the source of other traffic, and systemd-resolved ignores interfaces
         // that have only the scopes `link` and `host`.
-        request.message_mut().header.scope = AddressScope::Site;
-        request.execute().await?;
+        let message = message.ifindex(if_nametoindex(NAME)?).scope(AddressScope::Site);
+        netlink.address().replace(message.build()).execute().await?;
         for name in [PEER, NAME] {
-            let link = LinkUnspec::new_with_index(if_nametoindex(name)?).up().build();
+            let link = LinkUnspec::new_with_ifindex(if_nametoindex(name)?).up().build();
             netlink.link().set(link).execute().await?;
         }
         Ok(())
@@ -42,7 +42,7 @@ pub async fn create(address: IpAddr) -> Result<(), DnsError> {
 
 pub async fn remove() -> Result<(), DnsError> {
     let Ok(index) = if_nametoindex(NAME) else { return Ok(()) };
-    let remove = async { Ok(connect()?.link().del(index).execute().await?) };
+    let remove = async { Ok(connect()?.link().del_ifindex(index).execute().await?) };
     remove.await.map_err(failed("removed"))
 }
 

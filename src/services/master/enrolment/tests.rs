@@ -136,7 +136,7 @@ fn client_with_unvalidated_certificate(paths: &PkiPaths) -> reqwest::Client {
     let read = |path| CertificateDer::from_pem_file(path).unwrap();
     let mut roots = rustls::RootCertStore::empty();
     roots.add(read(&paths.ca)).unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = mesoform_tls::provider();
     let key = PrivateKeyDer::from_pem_file(&paths.key).unwrap();
     let config = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

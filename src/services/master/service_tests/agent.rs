@@ -40,7 +40,7 @@ pub fn client(identity: &Identity) -> Client {
 /// A client for plain HTTP that does not follow redirects.
 pub fn plain_client() -> Client {
     // reqwest needs a TLS provider even for plain HTTP, and has no default one in this build.
-    let provider = std::sync::Arc::new(rustls::crypto::ring::default_provider());
+    let provider = mesoform_tls::provider();
     let tls = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

@@ -3,6 +3,10 @@
 use super::control::{Change, KEEPALIVE_SECONDS, State, Traffic};
 use crate::key::PrivateKey;
 use mesoform_subnets::{PublicKey, WIREGUARD_INTERFACE};
+use netlink_packet_core::{
+    NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage,
+    NetlinkPayload, NetlinkSerializable,
+};
 use netlink_packet_generic::ctrl::nlas::GenlCtrlAttrs;
 use netlink_packet_generic::ctrl::{GenlCtrl, GenlCtrlCmd};
 use netlink_packet_generic::{GenlFamily as _, GenlMessage};
@@ -11,12 +15,8 @@ use netlink_packet_wireguard::{
     WireguardAttribute as Attribute, WireguardCmd, WireguardMessage, WireguardPeer,
     WireguardPeerAttribute as PeerAttribute, WireguardPeerFlags,
 };
-use rtnetlink::packet_core::{
-    NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage,
-    NetlinkPayload, NetlinkSerializable,
-};
+use nix::libc::NETLINK_GENERIC;
 use rtnetlink::sys::Socket;
-use rtnetlink::sys::protocols::NETLINK_GENERIC;
 use std::io;
 use std::net::IpAddr;
 
@@ -108,7 +108,7 @@ fn exchange<T: NetlinkSerializable + NetlinkDeserializable>(
     let mut bytes = vec![0; request.buffer_len()];
     request.serialize(&mut bytes);
     let socket = Socket::new(NETLINK_GENERIC)?;
-    socket.set_non_blocking(true)?;
+    socket.set_nonblocking(true)?;
     socket.send(&bytes, 0)?;
     let mut responses = Vec::new();
     loop {

@@ -64,7 +64,7 @@ impl WireGuard {
         if own.is_ipv6() && !netlink::addresses(kernel).await?.contains(&(own, index)) {
             request(
                 "add an address",
-                kernel.address().add(index, own, IPV6_GATEWAYS_PREFIX).execute(),
+                kernel.address().add_ip(index, own, IPV6_GATEWAYS_PREFIX).execute(),
             )
             .await?;
             has_changed = true;
@@ -133,7 +133,7 @@ pub async fn remove(kernel: &Handle) -> Result<()> {
     };
     let (action, index) = ("remove the WireGuard interface", link.header.index);
     if !userspace::is_running() {
-        return request(action, kernel.link().del(index).execute()).await;
+        return request(action, kernel.link().del_ifindex(index).execute()).await;
     }
     // The operator's program would end with its interface.
     if netlink::is_up(&link) {
@@ -142,7 +142,7 @@ pub async fn remove(kernel: &Handle) -> Result<()> {
         write(&Change::Device { key: PrivateKey::random(), port: 0 })?;
         request(
             action,
-            kernel.link().set(LinkUnspec::new_with_index(index).down().build()).execute(),
+            kernel.link().set(LinkUnspec::new_with_ifindex(index).down().build()).execute(),
         )
         .await?;
     }

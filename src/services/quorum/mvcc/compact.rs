@@ -113,7 +113,7 @@ fn predecessor(
     revision: u64,
 ) -> Result<Option<ObsoleteEvent>> {
     let range = (key.as_ref(), 0)..(key.as_ref(), revision);
-    let Some(row) = tables.history().range::<(&[u8], u64)>(range)?.next_back() else {
+    let Some(row) = tables.history().range(range)?.next_back() else {
         return Ok(None);
     };
     let (position, event_index) = row?;

@@ -47,7 +47,7 @@ pub fn with_previous(tables: &impl Tables, revision: i64, event: Event) -> Resul
 
 fn version_before(tables: &impl Tables, key: &Bytes, revision: i64) -> Result<Option<KeyValue>> {
     let range = (key.as_ref(), 0)..(key.as_ref(), revision.unsigned_abs());
-    let Some(row) = tables.history().range::<(&[u8], u64)>(range)?.next_back() else {
+    let Some(row) = tables.history().range(range)?.next_back() else {
         return Ok(None);
     };
     let (position, event_index) = row?;

@@ -50,7 +50,7 @@ pub(super) fn revoke(
 /// The keys of a lease, in order.
 pub fn keys_of_lease(tables: &impl Tables, lease: i64) -> Result<Vec<Bytes>> {
     let mut keys = Vec::new();
-    for row in tables.lease_keys().range::<(i64, &[u8])>((lease, &[][..])..)? {
+    for row in tables.lease_keys().range((lease, &[][..])..)? {
         let (key, _) = row?;
         let (id, key) = key.value();
         if id != lease {

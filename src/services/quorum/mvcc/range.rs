@@ -117,7 +117,7 @@ fn read_newest(
         return Ok(());
     }
     let upper = interval.end().map_or(Bound::Unbounded, Bound::Excluded);
-    for row in tables.current().range::<&[u8]>((Bound::Included(interval.start()), upper))? {
+    for row in tables.current().range((Bound::Included(interval.start()), upper))? {
         let (_, value) = row?;
         found.count += 1;
         if needs_more(found) {
@@ -156,7 +156,7 @@ fn read_past_revision(
         }
         Ok(())
     };
-    for row in tables.history().range::<(&[u8], u64)>((lower, upper))? {
+    for row in tables.history().range((lower, upper))? {
         let (key, event_index) = row?;
         let (key, revision) = key.value();
         if last.as_ref().is_some_and(|(last, ..)| last != key) {

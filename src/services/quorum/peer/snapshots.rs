@@ -1,5 +1,7 @@
 //! Sends and receives snapshots: one streaming call each, in chunks.
 
+#![expect(clippy::result_large_err, reason = "the traits of openraft require these error types")]
+
 use super::connections::Transport;
 use crate::blocking::blocking;
 use crate::mvcc::{MvccError, ReadTables};

@@ -62,6 +62,7 @@ pub async fn follow_higher_votes(mut higher_votes: Receiver<Vote>, raft: Raft, o
 ///
 /// # Errors
 /// The storage failed.
+#[expect(clippy::result_large_err, reason = "the error is openraft's")]
 pub async fn uncommit_vote(log: &mut impl RaftLogStorage<Config>) -> Result<(), StorageError> {
     match log.read_vote().await? {
         Some(vote) if vote.committed => {

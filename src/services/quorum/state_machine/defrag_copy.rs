@@ -52,7 +52,9 @@ impl DefragCopy {
             state.check_recording()
         })?;
         // redb doubles a growing file, so up to half of it is unused.
-        database.compact().map_err(|e| MvccError::Storage(e.to_string()))?;
+        database
+            .compact(redb::CompactionMode::Balanced)
+            .map_err(|e| MvccError::Storage(e.to_string()))?;
         Ok(self)
     }
 

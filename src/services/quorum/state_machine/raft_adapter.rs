@@ -1,3 +1,5 @@
+#![expect(clippy::result_large_err, reason = "the traits of openraft require this error type")]
+
 use super::State;
 use super::entries::DecodedEntries;
 use crate::commands::Replies;

@@ -54,7 +54,7 @@ pub(super) fn action(id: u64, command: &str, server: u64, status: &str) -> Value
     json!({
         "id": id, "command": command, "status": status, "progress": progress, "started": "2026-01-01T00:00:01Z",
         "finished": finished, "resources": [{ "id": server, "type": "server" }],
-        "error": Some(error).filter(|_| status == "error"),
+        "error": (status == "error").then_some(error),
     })
 }
 

@@ -82,7 +82,7 @@ fn client_without_certificate(
 ) -> reqwest::Client {
     let mut roots = rustls::RootCertStore::empty();
     trusted.into_iter().for_each(|root| roots.add(root).unwrap());
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = mesoform_tls::provider();
     let mut config = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

@@ -205,7 +205,7 @@ impl Attributes {
             );
         }
         let (header, id) = (entry.header(), |id: u64| u32::try_from(id).map_err(io::Error::other));
-        let mode = Some(header.mode()? & 0o7777).filter(|_| !header.entry_type().is_symlink());
+        let mode = (!header.entry_type().is_symlink()).then_some(header.mode()? & 0o7777);
         Ok(Self {
             owner: (id(header.uid()?)?, id(header.gid()?)?),
             mode,

@@ -178,7 +178,7 @@ async fn a_tcp_probe_is_healthy_if_a_server_listens() {
 async fn any_certificate_is_accepted() {
     let certified = rcgen::generate_simple_self_signed(["elsewhere".to_owned()]).unwrap();
     let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(certified.signing_key.serialize_der()));
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = mesoform_tls::provider();
     let config = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

@@ -5,7 +5,8 @@
 
 use crate::common::{self, Cluster};
 use mesoform_quorum::{QuorumError, Tuning};
-use nix::fcntl::{Flock, FlockArg};
+use nix::fcntl::{FcntlArg, fcntl};
+use nix::libc;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -34,13 +35,12 @@ impl StoppedMember {
         self
     }
 
-    /// Waits until the databases are closed, by trying to take the file locks that redb holds while
+    /// Waits until the databases are closed, by asking for the file locks that redb holds while
     /// they are open. A separate thread closes the databases after the member has stopped.
     async fn wait_until_closed(&self) {
         for name in ["log.redb", "state.redb"] {
-            let Ok(mut file) = fs::File::open(self.file(name)) else { continue };
-            while let Err((unlocked_file, _)) = Flock::lock(file, FlockArg::LockExclusiveNonblock) {
-                file = unlocked_file;
+            let Ok(file) = fs::File::open(self.file(name)) else { continue };
+            while is_locked(&file) {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
         }
@@ -72,6 +72,19 @@ impl StoppedMember {
         assert_eq!(client.count().await.unwrap(), 7);
         self.stop().await
     }
+}
+
+/// Whether any part of the file has a lock.
+fn is_locked(file: &fs::File) -> bool {
+    let mut lock = libc::flock {
+        l_type: libc::F_WRLCK as _,
+        l_whence: libc::SEEK_SET as _,
+        l_start: 0,
+        l_len: 0,
+        l_pid: 0,
+    };
+    fcntl(file, FcntlArg::F_OFD_GETLK(&mut lock)).unwrap();
+    i32::from(lock.l_type) != libc::F_UNLCK
 }
 
 /// Changes a file, and returns its previous content.

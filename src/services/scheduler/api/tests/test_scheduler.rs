@@ -119,7 +119,7 @@ pub fn api_server(
 
 /// The leader forwards no requests, so its proxy does not need to trust any server.
 fn empty_tls_config() -> Arc<rustls::ClientConfig> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = mesoform_tls::provider();
     let config = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

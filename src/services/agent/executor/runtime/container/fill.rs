@@ -124,8 +124,8 @@ impl Filler<'_> {
         } else {
             owner::resolve(self.engine, &self.name, user.unwrap_or("0:0")).await
         };
-        let sent = Some(self.sandbox.join(source))
-            .filter(|_| !source.is_empty() && !source.starts_with('/'));
+        let is_sent = !source.is_empty() && !source.starts_with('/');
+        let sent = is_sent.then(|| self.sandbox.join(source));
         let (renamed, top) = (tempfile::tempfile_in(&folder.root)?, name.clone());
         let source = PathBuf::from(source);
         let list = self.sandbox.join(format!("{}{OWNERS_SUFFIX}", source.display()));

@@ -248,7 +248,7 @@ impl Job {
         let start = |docker: Docker| async move {
             docker.start_container(name, None::<StartContainerOptions>).await
         };
-        engine.send_request(SLOW_REQUEST_TIMEOUT, start).await.map(|()| Some(output))
+        engine.send_request(SLOW_REQUEST_TIMEOUT, start).await.map(|_| Some(output))
     }
 
     /// Waits for the end of the container. Meanwhile, sends signals to it, and runs commands in it.
@@ -429,7 +429,11 @@ mod tests {
             (StatusCode::CREATED, Json(json!({ "Id": "c", "Warnings": [] })))
         };
         let attach = || async {
-            (StatusCode::SWITCHING_PROTOCOLS, [("connection", "Upgrade"), ("upgrade", "tcp")])
+            let stream = ("content-type", "application/vnd.docker.multiplexed-stream");
+            (
+                StatusCode::SWITCHING_PROTOCOLS,
+                [("connection", "Upgrade"), ("upgrade", "tcp"), stream],
+            )
         };
         let record_step = |name: &'static str| {
             let steps = steps.clone();

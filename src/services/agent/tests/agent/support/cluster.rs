@@ -205,9 +205,7 @@ impl Drop for AgentProcess {
 
 pub fn client() -> reqwest::Client {
     // reqwest needs a TLS provider even for plain HTTP, and has no default one in this build.
-    let tls = rustls::ClientConfig::builder_with_provider(Arc::new(
-        rustls::crypto::ring::default_provider(),
-    ));
+    let tls = rustls::ClientConfig::builder_with_provider(mesoform_tls::provider());
     let tls = tls.with_safe_default_protocol_versions().unwrap();
     let tls = tls.with_root_certificates(rustls::RootCertStore::empty()).with_no_client_auth();
     reqwest::Client::builder().tls_backend_preconfigured(tls).no_proxy().build().unwrap()

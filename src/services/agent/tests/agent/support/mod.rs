@@ -24,7 +24,8 @@ pub const TEST_TIMEOUT: Duration = Duration::from_secs(90);
 /// The executor program: an example that cargo builds with the tests.
 pub fn executor_program() -> PathBuf {
     let test = std::env::current_exe().unwrap();
-    test.parent().unwrap().parent().unwrap().join("examples/agent")
+    let build = test.ancestors().find(|folder| folder.ends_with("build")).unwrap();
+    build.with_file_name("examples").join("agent")
 }
 
 /// Polls until `done` returns a value.

@@ -357,8 +357,8 @@ impl<'a> Rules<'a> {
                 && !is_restored
                 && !matches!(self.step, Some(Step::Kill { scale: true, .. }))
             {
-                history.vacated = Some((*agent, cluster.launches_of(&app.id)))
-                    .filter(|_| !cluster.tasks.contains_key(task));
+                history.vacated = (!cluster.tasks.contains_key(task))
+                    .then_some((*agent, cluster.launches_of(&app.id)));
             }
         }
         // A replaced instance on a silent agent is not brought back when its replacement ends.
