@@ -1,6 +1,21 @@
 // Runs one task with npm's mesos-framework. Arguments: the folder of that package, and one for its log.
+const http = require("node:http");
+const net = require("node:net");
 const { Scheduler, Mesos } = require(process.argv[2]);
 const { CommandInfo } = Mesos.getMesos();
+
+// The package fails unless it gets each event alone, but Node.js 26 joins the HTTP chunks that arrive together. So the parser
+// gets one line of HTTP at a time. A master that sent two events in one chunk would still fail here.
+http.globalAgent.createConnection = (options) => {
+  const socket = net.connect(options);
+  const push = socket.push.bind(socket);
+  socket.push = (data) => {
+    if (data === null) return push(null);
+    const lines = data.toString("latin1").split(/(?<=\r\n)/);
+    return lines.map((line) => push(Buffer.from(line, "latin1"))).at(-1);
+  };
+  return socket;
+};
 
 const scheduler = new Scheduler({
   masterUrl: "127.0.0.1",
