@@ -74,7 +74,7 @@ impl Notifier {
         self.tracker.record.open().map(|alert| (alert.problem.clone(), alert.began)).collect()
     }
 
-    /// Those of [`Self::open`] that have not passed.
+    /// Like [`Self::open`], but without the problems that have gone away, and whose end is only not sent yet.
     pub fn unresolved(&self) -> impl Iterator<Item = &Problem> {
         self.tracker.unresolved().map(|alert| &alert.problem)
     }

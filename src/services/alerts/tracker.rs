@@ -241,6 +241,7 @@ impl Tracker {
             let quiet = by_relapses(&END_SECONDS, alert.relapses);
             let (seen, quiet) = match self.last_seen.get(&id) {
                 Some(seen) => (*seen, quiet),
+                // The last leader has seen the problem go, so this one needs no time to find it again.
                 None if alert.was_absent => (self.started, quiet),
                 None => (self.started, quiet.max(learning_seconds(alert.problem.kind))),
             };
@@ -254,7 +255,8 @@ impl Tracker {
         }
     }
 
-    /// The open alerts whose problem has not passed. The others only wait for their end, and explain nothing new.
+    /// The open alerts whose problem is still there. An alert stays open for a while after its problem has gone, and must
+    /// not count as the report of a later fault then.
     pub fn unresolved(&self) -> impl Iterator<Item = &Alert> {
         let has_returned = |alert: &Alert| {
             let current = self.present.get(&key(&alert.problem));

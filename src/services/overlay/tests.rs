@@ -348,7 +348,7 @@ fn name_with_a_loopback_address_is_replaced() {
     assert_eq!(found.unwrap().to_string(), IPV4[0]);
 }
 
-/// The kernel sends a long list in parts, and interrupts it if it changes between them.
+/// The kernel sends a long list of interfaces in several messages, and marks it as incomplete if an interface is added meanwhile.
 #[test]
 #[ignore = "needs root"]
 fn all_interfaces_are_read_while_others_come_and_go() {

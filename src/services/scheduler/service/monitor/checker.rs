@@ -18,7 +18,8 @@ const MAX_NOTICES: usize = 20;
 pub struct Checker {
     hosts: LostHosts,
     apps: DownApps,
-    /// The hosts that an alert has called down, until they report their boot. That may follow long after their return.
+    /// The hosts that were reported as down, so that their reboot is no news. Each stays here until it sends its boot id,
+    /// which may be long after its voter answers again.
     awaited: BTreeSet<String>,
     /// The latest first.
     notices: Vec<Problem>,
@@ -28,7 +29,7 @@ pub struct Checker {
 pub struct Known<'a> {
     /// The hosts that were removed on purpose.
     pub retired: &'a BTreeSet<String>,
-    /// The hosts and apps that an unresolved alert calls down.
+    /// The hosts and apps that were reported as down, and have not recovered.
     pub named: &'a BTreeSet<String>,
     pub outages: &'a mut OutageWatch,
 }
@@ -183,7 +184,7 @@ fn users_of(facts: &Facts, app: &str) -> Vec<String> {
     apps.filter(uses).map(|other| other.id.to_string()).collect()
 }
 
-/// The hosts and apps that these alerts call down.
+/// The hosts and apps that these alerts report as down.
 pub fn named_by<'a>(alerts: impl Iterator<Item = &'a Problem>) -> BTreeSet<String> {
     let mut named = BTreeSet::new();
     for problem in alerts {

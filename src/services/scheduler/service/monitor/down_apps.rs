@@ -33,7 +33,7 @@ struct Outage {
 }
 
 impl DownApps {
-    /// `named` has the apps that unresolved alerts name. Returns the outages that have ended without an alert.
+    /// `named` has the apps that an alert currently reports as down. Returns the outages that have ended without an alert.
     pub fn observe<'a>(
         &mut self,
         apps: impl Iterator<Item = AppState<'a>>,
