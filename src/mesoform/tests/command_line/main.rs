@@ -7,6 +7,8 @@ mod apps;
 mod backups;
 mod binary;
 mod bundle;
+#[cfg(target_os = "linux")]
+mod child_processes;
 mod cloud_hosts;
 mod compose;
 mod delivery;
