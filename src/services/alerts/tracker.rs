@@ -184,8 +184,12 @@ impl Tracker {
         }
         self.explained_at.retain(|id, _| self.present.contains_key(id));
         self.explained_at.extend(verdict.replaced.iter().map(|finding| (key(finding), now)));
-        // A quiet effect may be reported for a moment longer than its cause.
-        let effects = quiet.iter().filter(|id| id.0 != Kind::Host && self.present.contains_key(id));
+        // A quiet effect may be reported for a moment longer than its cause. A past event is different: when it is
+        // no longer quiet, it has happened again.
+        let is_lasting = |current: &CurrentProblem| current.problem.happened.is_none();
+        let effects = quiet
+            .iter()
+            .filter(|id| id.0 != Kind::Host && self.present.get(id).is_some_and(is_lasting));
         self.explained_at.extend(effects.map(|id| (id.clone(), now)));
         self.end_absent(now);
         self.checked_at = now;
@@ -353,6 +357,18 @@ mod tests {
         let mut next = Tracker::new(first.record, at(5));
         assert_eq!(messages(&mut next, 5..100, |_| restart(0)), []);
         assert_eq!(messages(&mut next, 100..110, |_| restart(100)).len(), 1);
+    }
+
+    #[test]
+    fn a_quiet_past_event_does_not_delay_the_next_one() {
+        let restart = |second| vec![on("h1", Kind::Restarted).happened_at(at(second))];
+        let mut tracker = tracker();
+        let quiet = [(Kind::Restarted, "h1".to_owned())].into();
+        for second in 0..100 {
+            tracker.observe(judge(restart(0)), &quiet, at(second));
+        }
+        let sent = messages(&mut tracker, 100..200, |_| restart(100));
+        assert_eq!(sent, [(100, "Warning again: restarted".into())]);
     }
 
     #[test]
