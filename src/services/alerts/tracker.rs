@@ -2,7 +2,7 @@
 
 use mesoform_api::Timestamp;
 use mesoform_api::monitoring::{CurrentProblem, Kind, Problem};
-use mesoform_problems::{Verdict, is_of_a_service, rules};
+use mesoform_problems::{Verdict, explains, is_of_a_service, rules};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,6 +22,8 @@ const KILL_PAUSE_SECONDS: f64 = 300.0;
 const RELAPSE_SECONDS: f64 = 3600.0;
 /// A warning that becomes a problem within this time is the same event.
 const ESCALATION_SECONDS: f64 = 600.0;
+/// How long hosts report a past event.
+const PAST_EVENT_SECONDS: f64 = 600.0;
 /// Of open alerts, and of ended ones. All must fit into one record.
 const MAX_ALERTS: usize = 100;
 
@@ -269,7 +271,7 @@ impl Tracker {
         self.record.open().filter(move |alert| !alert.was_absent || has_returned(alert))
     }
 
-    /// The problems of the last check that have begun. Oldest first.
+    /// The problems of the last check that have begun, and the last warnings of lost hosts. Oldest first.
     pub fn current(&self) -> Vec<CurrentProblem> {
         let with_beginning = |(id, current): (&Key, &CurrentProblem)| {
             let open = self.record.last_alert(id).filter(|alert| alert.ended.is_none());
@@ -279,8 +281,32 @@ impl Tracker {
                 .then(|| CurrentProblem { since, ..current.clone() })
         };
         let mut all = Vec::from_iter(self.present.iter().filter_map(with_beginning));
+        let warnings =
+            self.record.alerts.iter().filter(|alert| self.is_warning_of_lost_host(alert));
+        all.extend(
+            warnings
+                .map(|alert| CurrentProblem { problem: alert.problem.clone(), since: alert.began }),
+        );
         all.sort_by_key(|current| current.since);
         all
+    }
+
+    /// Whether a lost host would still report this warning. It may be only cut off, and then `status` reads it there.
+    fn is_warning_of_lost_host(&self, alert: &Alert) -> bool {
+        let (problem, id) = (&alert.problem, key(&alert.problem));
+        let host = problem.host.clone().filter(|_| problem.warning);
+        let Some(lost) = host.and_then(|host| self.present.get(&(Kind::Host, host))) else {
+            return false;
+        };
+        let is_latest = self.record.last_alert(&id).is_some_and(|last| last.number == alert.number);
+        if !is_latest || self.present.contains_key(&id) || explains(&lost.problem, problem.kind) {
+            return false;
+        }
+        let is_unresolved = alert.ended.is_none() && !alert.was_absent;
+        let Some(happened) = problem.happened else { return is_unresolved };
+        // An event that repeats is sent with pauses, so it may have happened until the host was lost.
+        let last_time = if is_unresolved { lost.since } else { happened };
+        last_time.seconds_until(self.checked_at) < PAST_EVENT_SECONDS
     }
 }
 
@@ -440,6 +466,31 @@ mod tests {
         messages(&mut tracker, 0..300, findings);
         let ends = Vec::from_iter(tracker.record.alerts.iter().map(|alert| alert.ended));
         assert_eq!(ends, [Some(at(199)); 2]);
+    }
+
+    #[test]
+    fn the_warnings_of_a_lost_host_stay_in_the_list_of_the_next_leader() {
+        let warnings = [
+            on("h1", Kind::DiskSpace).into_warning(),
+            on("h1", Kind::DiskSpeed).into_warning(),
+            on("h1", Kind::Repaired).happened_at(at(0)),
+            on("h1", Kind::Restarted).happened_at(at(0)),
+            on("h2", Kind::DiskSpace).into_warning(),
+        ];
+        let mut first = tracker();
+        let quiet = [(Kind::Restarted, "h1".to_owned())].into();
+        for second in 0..100 {
+            first.observe(judge(warnings.clone()), &quiet, at(second));
+        }
+        let mut next = successor_of(&first, 100);
+        let mut list_after = |seconds: Range<i64>, is_lost: bool| {
+            messages(&mut next, seconds, |_| Vec::from_iter(is_lost.then(|| on("h1", Kind::Host))));
+            Vec::from_iter(next.current().into_iter().map(|current| current.problem.cause))
+        };
+        assert_eq!(list_after(100..110, true), ["restarted", "repaired", "disk-space", "host"]);
+        assert_eq!(list_after(110..650, true), ["repaired", "disk-space", "host"]);
+        assert_eq!(list_after(650..750, true), ["disk-space", "host"]);
+        assert_eq!(list_after(750..751, false), [""; 0]);
     }
 
     #[test]

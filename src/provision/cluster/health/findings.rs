@@ -35,6 +35,7 @@ impl Health {
             let own = own.map(|finding| with_inventory_names(spec, finding));
             findings.extend(own.filter_map(|finding| without_removed_peers(spec, finding)));
         }
+        findings.extend(last_warnings_of_lost_hosts(spec, views, &findings));
         for found in judge(findings).problems {
             if found.kind == Kind::Host {
                 self.explain_lost_host(&found);
@@ -114,6 +115,23 @@ fn of_leader(spec: &ClusterSpec, views: &Views, is_lost: impl Fn(&str) -> bool) 
         _ => None,
     };
     all.map(|problem| with_inventory_names(spec, problem.clone())).filter_map(counted).collect()
+}
+
+/// The leader keeps the warnings of a host that it has lost. If SSH still reaches the host, its own ones are newer.
+fn last_warnings_of_lost_hosts(
+    spec: &ClusterSpec,
+    views: &Views,
+    findings: &[Problem],
+) -> Vec<Problem> {
+    let has_finding = |host: &Option<String>, kind| {
+        findings.iter().any(|finding| finding.kind == kind && finding.host == *host)
+    };
+    let all = views.leading_scheduler().into_iter().flat_map(|leader| &leader.problems);
+    all.filter(|problem| problem.warning)
+        .map(|warning| with_inventory_names(spec, warning.clone()))
+        .filter(|warning| has_finding(&warning.host, Kind::Host))
+        .filter(|warning| !has_finding(&warning.host, warning.kind))
+        .collect()
 }
 
 /// `check_service` has reported a full disk of the agent, with its folder.

@@ -58,3 +58,18 @@ fn a_lost_host_names_its_apps_and_explains_the_paths_to_it() {
         ]
     );
 }
+
+#[test]
+fn only_a_lost_host_gets_its_warnings_from_the_leader() {
+    let mut reports = healthy_reports();
+    let View::Scheduler(leader) = view_of(&mut reports, "m1", Service::Scheduler) else { panic!() };
+    let warning = Problem::new(Kind::DiskSpace, "/var", "nearly full", "free some").into_warning();
+    leader.problems.push(warning.on_host(AGENT));
+    let warnings = |reports: &Reports| {
+        Vec::from_iter(status(reports).warnings.iter().map(ToString::to_string))
+    };
+    assert_eq!(warnings(&reports), [""; 0]);
+
+    reports.insert(AGENT.into(), Err(RunError::Unreachable("timed out".into())));
+    assert_eq!(warnings(&reports), ["a1.example.org: nearly full; free some"]);
+}
