@@ -74,8 +74,15 @@ impl Monitoring {
         let list = self.problems.borrow();
         let all = list.problems.iter().chain(&list.warnings).map(|current| &current.problem);
         let kinds = [Kind::Outage, Kind::Host, Kind::Memory, Kind::Receiver, Kind::Responses];
-        let is_unknown =
-            |problem: &&Problem| kinds.contains(&problem.kind) || problem.subject == JOIN_TOKEN;
+        let is_of_lost_host = |warning: &Problem| {
+            let mut problems = list.problems.iter().map(|current| &current.problem);
+            problems.any(|lost| lost.kind == Kind::Host && lost.host == warning.host)
+        };
+        let is_unknown = |problem: &&Problem| {
+            kinds.contains(&problem.kind)
+                || problem.subject == JOIN_TOKEN
+                || problem.warning && is_of_lost_host(problem)
+        };
         all.filter(is_unknown).cloned().collect()
     }
 
