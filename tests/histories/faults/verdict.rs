@@ -41,7 +41,16 @@ impl Observation<'_> {
     /// Whether the operator still waits for a message.
     pub fn lacks_message(&self) -> bool {
         let is_required = matches!(self.fault.message(), Message::AtOnce | Message::Afterwards);
-        is_required && self.alerts.is_empty() || self.unreported_outage().is_some()
+        is_required && self.alerts.is_empty()
+            || self.unreported_outage().is_some()
+            || self.lacks_restart()
+    }
+
+    /// Only the alert about the restart tells the operator that a service has hung.
+    fn lacks_restart(&self) -> bool {
+        let is_in_time = |alert: &Alert| alert.arrived - self.began <= NAMING_TIME;
+        self.fault.step.kind == FaultKind::Hang
+            && !self.alerts.iter().any(|alert| alert.kind == "restarted" && is_in_time(alert))
     }
 
     pub fn violations(&self) -> Vec<Violation> {
@@ -68,6 +77,9 @@ impl Observation<'_> {
         let is_required = matches!(message, Message::AtOnce | Message::Afterwards);
         if is_required && self.naming_time().is_none_or(|time| time > NAMING_TIME) {
             found.push(format!("no alert arrives within {NAMING_TIME:?}"));
+        }
+        if self.lacks_restart() {
+            found.push(format!("no alert reports the restart within {NAMING_TIME:?}"));
         }
         let Some(first) = self.alerts.first() else { return found };
         if message == Message::None {

@@ -85,10 +85,10 @@ impl Checker {
         let of_hosts = self.hosts.findings(&rebooting, &self.apps, |app| users_of(facts, app));
         rebooting.retain(|host| !self.hosts.is_noticed(host, &self.apps, facts.now));
         quiet.extend(rebooting.into_iter().map(|host| (Kind::Host, host)));
-        let restarts = findings.iter().filter(|finding| self.hosts.explains_restart(finding));
-        quiet.extend(restarts.map(|restart| (restart.kind, restart.subject.clone())));
         quiet.extend(warnings_of_full_disks(&findings));
-        (judge(of_hosts.into_iter().chain(findings)), quiet)
+        let verdict = judge(of_hosts.into_iter().chain(findings));
+        quiet.extend(self.hosts.explained_restarts(&verdict));
+        (verdict, quiet)
     }
 
     fn update_notices(&mut self, facts: &Facts, down: &BTreeSet<String>, known: &mut Known<'_>) {

@@ -3,6 +3,7 @@
 use super::down_apps::DownApps;
 use crate::model::Timestamp;
 use mesoform_api::monitoring::{Kind, Problem};
+use mesoform_problems::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An orderly reboot is sent when it has kept an app down this long.
@@ -81,7 +82,13 @@ impl LostHosts {
     }
 
     /// When a host has stalled or was frozen, systemd may restart each of its services. That is no further fault.
-    pub fn explains_restart(&self, finding: &Problem) -> bool {
+    /// Only the finding in the verdict counts: another service of the host may still report an earlier restart.
+    pub fn explained_restarts(&self, verdict: &Verdict) -> Vec<(Kind, String)> {
+        let restarts = verdict.problems.iter().filter(|problem| self.explains_restart(problem));
+        restarts.map(|restart| (restart.kind, restart.subject.clone())).collect()
+    }
+
+    fn explains_restart(&self, finding: &Problem) -> bool {
         let failed_at = finding.host.as_ref().and_then(|host| self.failed_at.get(host));
         let times = failed_at.zip(finding.happened).filter(|_| finding.kind == Kind::Restarted);
         times.is_some_and(|(failed_at, restarted_at)| {
@@ -188,11 +195,14 @@ mod tests {
         let findings = hosts.findings(&BTreeSet::new(), &DownApps::default(), |_| Vec::new());
         assert_eq!(judge(findings).problems[0].cause, "h1: short; the host has stopped answering");
 
-        let restart = |second| Problem::new(Kind::Restarted, "dns", "", "").happened_at(at(second));
-        assert_eq!(
-            [40, 100].map(|second| hosts.explains_restart(&restart(second).on_host("h1"))),
-            [true, false]
-        );
+        let is_explained = |seconds: &[i64]| {
+            let restart = Problem::new(Kind::Restarted, "dns", "", "").on_host("h1");
+            let reports = seconds.iter().map(|second| restart.clone().happened_at(at(*second)));
+            !hosts.explained_restarts(&judge(reports)).is_empty()
+        };
+        assert!(is_explained(&[40]));
+        assert!(!is_explained(&[100]));
+        assert!(!is_explained(&[100, 40]), "an outdated report hides the new restart");
     }
 
     #[test]
