@@ -1,11 +1,11 @@
 use super::client_stream::ClientStream;
 use super::refusal::Refusal;
+use super::tls::Tls;
 use super::{Client, PortKind, handler, proxy_protocol, tunnel};
 use crate::state::State;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
-use rustls::ServerConfig;
 use std::io::ErrorKind;
 use std::os::fd::{AsRawFd as _, RawFd};
 use std::pin::pin;
@@ -15,7 +15,6 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout_at};
-use tokio_rustls::TlsAcceptor;
 
 const MAX_HTTP2_STREAMS: u32 = 250;
 /// Several windows of a stream, so that one stalled upload does not stop the others.
@@ -26,26 +25,19 @@ const PROXY_HEADER_WAIT: Duration = Duration::from_secs(1);
 /// The settings of TLS and HTTP towards clients.
 #[derive(Debug)]
 pub(crate) struct HttpProtocols {
-    tls: Arc<ServerConfig>,
+    tls: Tls,
     http: auto::Builder<TokioExecutor>,
 }
 
 impl HttpProtocols {
     pub fn new(state: &State) -> Result<Self, rustls::Error> {
-        let provider = mesoform_tls::provider();
-        let mut tls = ServerConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()?
-            .with_no_client_auth()
-            .with_cert_resolver(state.certificates.clone());
-        tls.alpn_protocols = vec![b"h2".into(), b"http/1.1".into(), b"http/1.0".into()];
-        tls.ticketer = rustls::crypto::ring::Ticketer::new()?;
         // hyper checks only the size of its buffer, so `handler` has the exact limit.
         let head_size = 2 * state.limits.head_size;
         let mut http = auto::Builder::new(TokioExecutor::new());
         http.http1().max_buf_size(head_size as usize).half_close(true).header_read_timeout(None);
         http.http2().max_header_list_size(head_size).max_concurrent_streams(MAX_HTTP2_STREAMS);
         http.http2().initial_connection_window_size(HTTP2_CONNECTION_WINDOW);
-        Ok(Self { tls: Arc::new(tls), http })
+        Ok(Self { tls: Tls::new(state.certificates.clone())?, http })
     }
 }
 
@@ -88,7 +80,7 @@ pub(crate) async fn serve(
     if is_tcp {
         Box::pin(tunnel::serve_tcp(stream, &client)).await;
     } else if client.kind == PortKind::Https {
-        let handshake = Box::pin(TlsAcceptor::from(protocols.tls.clone()).accept(stream));
+        let handshake = Box::pin(protocols.tls.accept(stream));
         if let Ok(Ok(stream)) = timeout_at(deadline, handshake).await {
             Box::pin(serve_http(stream, client, &protocols, watchdog)).await;
         }

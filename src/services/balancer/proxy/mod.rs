@@ -27,6 +27,7 @@ mod request_line;
 mod response_body;
 mod rewrite;
 mod sticky;
+mod tls;
 mod tunnel;
 mod upstream;
 

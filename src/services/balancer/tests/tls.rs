@@ -3,7 +3,15 @@ use super::instance::TestInstance;
 use super::test_balancer::{TestBalancer, app, assert_contains};
 use mesoform_tlscert::{ServerCertificate, to_bundle};
 use rcgen::{CertificateParams, KeyPair};
+use rustls::crypto::ring::kx_group::{SECP256R1, SECP384R1, X25519};
+use rustls::crypto::{CryptoProvider, SupportedKxGroup};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::{ClientConfig, HandshakeKind, RootCertStore};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
 
 /// A self-signed certificate, and the file in `dir` with which clients trust it.
 pub fn generate(dir: &Path, params: CertificateParams) -> (ServerCertificate, PathBuf) {
@@ -67,4 +75,35 @@ async fn certificates_are_selected_by_name_and_replaced_while_serving() {
     install("damaged");
     balancer.expect_warning("public.pem cannot be used").await;
     assert_contains(&get(&renewed_ca, "https://site.org").await, "HTTP/2 200");
+}
+
+#[tokio::test]
+async fn the_first_key_share_of_a_client_needs_no_further_round_trip() {
+    let mut balancer = TestBalancer::new();
+    let path = balancer.dir.path().join("public.pem");
+    let (site, ca) = generate(balancer.dir.path(), named("site.org"));
+    std::fs::write(&path, to_bundle(&[site]).expose()).unwrap();
+    balancer.settings.certificates = Some(path);
+    balancer.start(Vec::new());
+    balancer.set_apps([]).await;
+    let mut roots = RootCertStore::empty();
+    roots.add(CertificateDer::from_pem_file(ca).unwrap()).unwrap();
+
+    let offers: [&[&dyn SupportedKxGroup]; 3] =
+        [&[X25519, SECP256R1, SECP384R1], &[SECP256R1, SECP384R1], &[SECP384R1]];
+    for groups in offers {
+        let mut provider = CryptoProvider::clone(&mesoform_tls::provider());
+        provider.kx_groups = groups.to_vec();
+        let config = ClientConfig::builder_with_provider(Arc::new(provider))
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_root_certificates(roots.clone())
+            .with_no_client_auth();
+        let stream = TcpStream::connect(balancer.https.address()).await.unwrap();
+        let connector = TlsConnector::from(Arc::new(config));
+        let stream = connector.connect("site.org".try_into().unwrap(), stream).await.unwrap();
+        let connection = stream.get_ref().1;
+        assert_eq!(connection.negotiated_key_exchange_group().unwrap().name(), groups[0].name());
+        assert_eq!(connection.handshake_kind(), Some(HandshakeKind::Full));
+    }
 }
