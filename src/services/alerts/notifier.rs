@@ -74,7 +74,7 @@ impl Notifier {
         self.tracker.record.open().map(|alert| (alert.problem.clone(), alert.began)).collect()
     }
 
-    /// Like [`Self::open`], but without the problems that have gone away, and whose end is only not sent yet.
+    /// The problems of the open alerts that still exist. An alert stays open for a while after its problem has ended.
     pub fn unresolved(&self) -> impl Iterator<Item = &Problem> {
         self.tracker.unresolved().map(|alert| &alert.problem)
     }

@@ -186,8 +186,8 @@ impl Tracker {
         }
         self.explained_at.retain(|id, _| self.present.contains_key(id));
         self.explained_at.extend(verdict.replaced.iter().map(|finding| (key(finding), now)));
-        // A quiet effect may be reported for a moment longer than its cause. A past event is different: when it is
-        // no longer quiet, it has happened again.
+        // A suppressed problem, such as a silent service during a reboot, may outlast its cause, so its alert waits.
+        // A past event needs no wait: if it is no longer suppressed, it has happened again.
         let is_lasting = |current: &CurrentProblem| current.problem.happened.is_none();
         let effects = quiet
             .iter()
