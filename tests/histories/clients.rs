@@ -6,6 +6,7 @@ use crate::request::{self, Answer, Caller};
 use crate::rule::{Rule, Violation};
 use crate::site::Site;
 use crate::words::{Feature, Service};
+use mesoform_tests::Host;
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -101,9 +102,10 @@ impl<'a> Clients<'a> {
         // The next step may have begun meanwhile.
         let was_required = !domains.is_empty() && required() == domains;
         if was_required && !self.site.had_fault_between(sent, Instant::now()) {
-            self.report(
-                Rule::ServedKeepsServing.broken(format!("a request got the statuses {statuses:?}")),
-            );
+            let (host, took) = (self.balancer(round).name(), sent.elapsed());
+            let evidence =
+                format!("a request to {host} got the statuses {statuses:?} in {took:.1?}");
+            self.report(Rule::ServedKeepsServing.broken(evidence));
         }
     }
 
@@ -135,9 +137,13 @@ impl<'a> Clients<'a> {
         }
     }
 
-    /// Each round uses the next balancer.
+    /// Each round uses the next one.
+    fn balancer(&self, round: usize) -> &Host {
+        &self.site.hosts[round % self.site.hosts.len()]
+    }
+
     fn send(&self, round: usize, caller: Caller, domain: usize, path: &str) -> Answer {
-        let balancer = &self.site.hosts[round % self.site.hosts.len()];
+        let balancer = self.balancer(round);
         request::send(self.site.rig, balancer, caller, &domains(self.project)[domain], path)
     }
 

@@ -1,5 +1,6 @@
 //! The rules by which a history is judged. `tests/README.md` explains them.
 
+use jiff::Timestamp;
 use std::fmt;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,11 +21,13 @@ pub enum Rule {
 pub struct Violation {
     pub rule: Rule,
     pub evidence: String,
+    /// Leads to the place in the logs of the hosts.
+    pub found_at: Timestamp,
 }
 
 impl Rule {
     pub fn broken(self, evidence: impl Into<String>) -> Violation {
-        Violation { rule: self, evidence: evidence.into() }
+        Violation { rule: self, evidence: evidence.into(), found_at: Timestamp::now() }
     }
 }
 
@@ -48,8 +51,8 @@ impl fmt::Display for Rule {
 pub fn describe(violations: &[Violation]) -> String {
     violations
         .iter()
-        .map(|violation| {
-            format!("== BROKEN: {}\n{}\n", violation.rule, violation.evidence.trim_end())
+        .map(|Violation { rule, evidence, found_at }| {
+            format!("== BROKEN at {found_at:.3}: {rule}\n{}\n", evidence.trim_end())
         })
         .collect()
 }

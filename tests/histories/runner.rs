@@ -12,6 +12,7 @@ use mesoform_tests::{Rig, with_background};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
 
 /// Returns whether all rules have held.
 pub fn run(rig: &Rig, options: &Options) -> bool {
@@ -73,6 +74,7 @@ struct Totals {
 
 impl Runner<'_> {
     fn check(&self, title: &str, history: &History) {
+        let began = Instant::now();
         let outcome = self.play(history);
         if outcome.happened.contains(&Incident::LeaderChange.to_string()) {
             self.totals.lock().unwrap().with_leader_change += 1;
@@ -90,6 +92,8 @@ impl Runner<'_> {
             outcome.log,
             describe(&failure.violations)
         ));
+        let name = format!("histories-{}-{}", std::process::id(), title.replace([' ', ':'], "-"));
+        self.site.rig.keep_logs(&name, began.elapsed());
 
         let rule = failure.violations[0].rule;
         let shortest = shrink(failed, self.options.shrink_attempts, |candidate| {
