@@ -191,7 +191,7 @@ fn instance_status(
     let results = || checks.into_iter().flat_map(|checks| checks.iter()).map(|check| check.alive);
     let state = match view.state_of(instance) {
         TaskState::Unreachable => InstanceState::Unreachable,
-        _ if instance.goal != Goal::Running => InstanceState::Stopping,
+        _ if instance.goal != Goal::Running || instance.is_ending() => InstanceState::Stopping,
         TaskState::Staging => InstanceState::Staging,
         TaskState::Starting => InstanceState::Starting,
         TaskState::Running if results().any(|alive| alive == Some(false)) => {

@@ -51,7 +51,6 @@ impl Core {
         self.kills.remove(id);
         self.health.forget(app, id);
         self.readiness.results.remove(id);
-        self.readiness.ending.remove(id);
         self.unreachable_instances.remove(id);
         self.reconciliation.stop_asking_about(id);
         self.on_disconnected_agents.remove(id);
@@ -73,7 +72,7 @@ impl Core {
         instance.is_running()
             && self.health.is_healthy(instance)
             && !self.state.awaits_readiness(instance)
-            && !self.readiness.ending.contains(&instance.id)
+            && !instance.is_ending()
     }
 
     /// After how long an unreachable instance is replaced, and removed; `None`: never.

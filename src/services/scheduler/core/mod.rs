@@ -390,7 +390,7 @@ impl Core {
             self.state.framework_id = Some(framework_id);
         }
         self.record_quorum(None, output);
-        self.subscription = Subscription::connected_to(master);
+        self.subscription = Subscription::connected_to(master, now);
         // Send all kills again: a new master has not received them, and a new leading scheduler has
         // not sent them yet.
         self.kills.add_all(self.state.being_killed());

@@ -235,6 +235,7 @@ pub(super) fn new_instance(
         reservation: None,
         index: None,
         ready_incarnation: None,
+        ending_incarnation: None,
         needs_start_check: false,
         number: None,
         stopped_at: None,

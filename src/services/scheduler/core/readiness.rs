@@ -8,7 +8,7 @@ use crate::model::{AppId, Instance, InstanceId, ReadinessCheck};
 use mesoform_api::labels::MIN_RUN_SECONDS;
 use mesoform_sharedmap::SharedMap;
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -65,8 +65,6 @@ pub struct Readiness {
     due: Deadlines<InstanceId>,
     running: usize,
     pub results: SharedMap<InstanceId, Arc<ReadinessResult>>,
-    /// The instances whose process has ended, while their last status is still on its way.
-    pub(super) ending: BTreeSet<InstanceId>,
     /// The apps whose new instances need the start check, with some of the instances that they replace.
     pub(super) predecessors: BTreeMap<AppId, Vec<Arc<Instance>>>,
 }
@@ -202,10 +200,9 @@ impl Core {
                 // The task may have ended unnoticed.
                 let silence =
                     (!self.reaches_agent_of(&id)).then(|| "its agent does not answer".into());
-                (
-                    ReadinessResult::of_start_check(&instance, response.err().or(silence)),
-                    START_CHECK_INTERVAL,
-                )
+                let end = instance.is_ending().then(|| "its process has ended".into());
+                let failure = end.or(response.err()).or(silence);
+                (ReadinessResult::of_start_check(&instance, failure), START_CHECK_INTERVAL)
             }
         };
         let Some(starting) = self.readiness.starting.get_mut(&id) else { return };

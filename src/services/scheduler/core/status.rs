@@ -101,24 +101,7 @@ impl Core {
         self.reconciliation.stop_asking_about(&instance.id);
         let same_addresses =
             update.addresses.is_empty() || update.addresses == instance.task_addresses;
-        let reason = update.reason.as_deref().filter(|_| update.uuid.is_some());
-        if reason == Some(Keeping::RESTARTED) {
-            self.record_failure(instance, TaskState::Failed, update.message.clone(), now);
-            self.readiness.ending.remove(&instance.id);
-            self.dirty.insert(instance.app.clone());
-            if !same_addresses {
-                self.health.forget(&instance.app, &instance.id);
-            }
-        }
-        // The acknowledgement follows the write, so only a scheduler that can replace the task lets it end.
-        if reason == Some(Keeping::ASKS_TO_END) {
-            output.put_instance(instance);
-            // An unhealthy task asks, too, but it may recover.
-            if update.healthy != Some(false) {
-                self.readiness.ending.insert(instance.id.clone());
-                self.dirty.insert(instance.app.clone());
-            }
-        }
+        let instance = &self.record_keeping(instance, update, same_addresses, now, output);
         if instance.state == update.state && same_addresses {
             return self.update_health(instance, update, now);
         }
@@ -145,6 +128,36 @@ impl Core {
         let changed = Arc::new(changed);
         self.store_instance(changed.clone(), output);
         self.update_health(&changed, update, now);
+    }
+
+    /// Handles the statuses of [`Keeping`], and returns the instance as it is afterwards.
+    fn record_keeping(
+        &mut self,
+        instance: &Arc<Instance>,
+        update: &StatusUpdate,
+        same_addresses: bool,
+        now: Now,
+        output: &mut Output,
+    ) -> Arc<Instance> {
+        let ending_incarnation = match update.reason.as_deref().filter(|_| update.uuid.is_some()) {
+            Some(Keeping::RESTARTED) => {
+                self.record_failure(instance, TaskState::Failed, update.message.clone(), now);
+                if !same_addresses {
+                    self.health.forget(&instance.app, &instance.id);
+                }
+                None
+            }
+            // An unhealthy task asks, too, but it may recover.
+            Some(Keeping::ASKS_TO_END) if update.healthy == Some(false) => {
+                instance.ending_incarnation
+            }
+            Some(Keeping::ASKS_TO_END) => Some(instance.incarnation),
+            _ => return instance.clone(),
+        };
+        // The acknowledgement follows the write, so only a scheduler that can replace the task lets it end.
+        let changed = Arc::new(Instance { ending_incarnation, ..(**instance).clone() });
+        self.store_instance(changed.clone(), output);
+        changed
     }
 
     /// Records the health that the executor reports. The health is not written to the key-value

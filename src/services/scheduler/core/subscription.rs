@@ -1,10 +1,13 @@
-use super::{Core, Effect, Output};
+use super::{Core, Effect, Now, Output};
+use std::time::Duration;
 
 /// The subscription at the master, and the state of its offers.
 #[derive(Debug, Default)]
 pub struct Subscription {
     /// The master; `None` without a subscription.
     master: Option<String>,
+    /// On the monotonic clock.
+    began: Duration,
     /// The master was asked to send no offers.
     suppressed: bool,
     /// The scheduler has accepted or declined offers, so the master filters their unused resources
@@ -28,8 +31,13 @@ enum NextOffers {
 }
 
 impl Subscription {
-    pub fn connected_to(master: String) -> Self {
-        Self { master: Some(master), ..Self::default() }
+    pub fn connected_to(master: String, now: Now) -> Self {
+        Self { master: Some(master), began: now.monotonic, ..Self::default() }
+    }
+
+    /// How long the scheduler has heard of its tasks without a break; zero without a master.
+    pub fn age(&self, now: Now) -> Duration {
+        if self.is_connected() { now.monotonic.saturating_sub(self.began) } else { Duration::ZERO }
     }
 
     pub fn is_connected(&self) -> bool {

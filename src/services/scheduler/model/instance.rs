@@ -90,6 +90,10 @@ pub struct Instance {
     /// The last incarnation that has passed the readiness checks of its app.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready_incarnation: Option<u32>,
+    /// The incarnation whose process has ended, while a busy engine delays the task's last status. Its agent says that
+    /// only once, so a new leader must find it here.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ending_incarnation: Option<u32>,
     /// The task has started in an update or a drain, and is ready only after the start check.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_start_check: bool,
@@ -153,6 +157,11 @@ impl Instance {
         self.state == TaskState::Running && self.goal == Goal::Running
     }
 
+    /// See [`Self::ending_incarnation`].
+    pub fn is_ending(&self) -> bool {
+        self.ending_incarnation == Some(self.incarnation)
+    }
+
     /// Like [`Self::is_running`], but also true if the task ran when its agent became unreachable.
     pub fn may_be_running(&self) -> bool {
         self.is_running()
@@ -204,6 +213,7 @@ impl Instance {
             reservation: None,
             index: None,
             ready_incarnation: None,
+            ending_incarnation: None,
             needs_start_check: false,
             number: None,
             stopped_at: None,

@@ -84,13 +84,15 @@ impl Core {
     /// Whether a release whose apps are all ready may end. Otherwise the review asks again.
     pub(super) fn has_settled(&mut self, release: &Deployment, now: Now) -> bool {
         let launched = release.targets.iter().filter(|it| it.action != Action::Scale);
+        // A crash before the subscription is reported only after it.
+        let left_to_listen = MIN_RUN_SECONDS - self.subscription.age(now).as_secs_f64();
         let seconds_left = |app: &Arc<AppDefinition>| {
             let crash = self.failure_streak(app).filter(|it| it.last.timestamp >= release.version);
             let needed = crash.map_or(MIN_RUN_SECONDS, |it| {
                 (2.0 * (it.run_seconds + MIN_RUN_SECONDS)).min(MAX_RUN_SECONDS)
             });
             let latest = self.state.instances_of(&app.id).filter_map(|it| it.started_at).max()?;
-            Some(needed - latest.seconds_until(now.wall).max(0.0))
+            Some((needed - latest.seconds_until(now.wall).max(0.0)).max(left_to_listen))
         };
         let apps = launched.filter_map(|target| self.state.apps.get(&target.app));
         let left = apps.filter_map(seconds_left).fold(0.0, f64::max);

@@ -54,8 +54,14 @@ impl Core {
         }
         let goal = if instance.is_active() { Goal::Running } else { Goal::Decommissioned };
         let stopped_at = Some(now.wall);
-        let mut stopped =
-            Instance { goal, state, stopped_at, unreachable_since: None, ..instance.clone() };
+        let mut stopped = Instance {
+            goal,
+            state,
+            stopped_at,
+            unreachable_since: None,
+            ending_incarnation: None,
+            ..instance.clone()
+        };
         stopped.reservation.iter_mut().for_each(|it| it.fail_trial());
         self.store_instance(Arc::new(stopped), output);
     }

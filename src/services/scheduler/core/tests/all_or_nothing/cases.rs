@@ -156,6 +156,30 @@ fn a_task_whose_process_has_ended_completes_no_release() {
 }
 
 #[test]
+fn a_new_leader_knows_that_a_process_has_ended() {
+    for seconds_before_change in 1..12 {
+        let mut team = Team::new(true);
+        team.engine_delay = 12;
+        let [.., mut db] = Files { db_version: 2, ..bad(Defect::Crash, DB) }.apps();
+        db["healthChecks"] = json!([]);
+        let request = team.cluster.release_of(&[db], &[]);
+        team.cluster.release(&request, false, &[]).unwrap();
+        team.run(seconds_before_change).lose_leader(0).settle();
+        assert_eq!(team.look(), Files::first().look(), "after {seconds_before_change} s");
+    }
+}
+
+#[test]
+fn a_crash_while_no_scheduler_leads_completes_no_release() {
+    let mut team = Team::new(true);
+    let [_, worker, _] = bad(Defect::LateCrash, WORKER).apps();
+    let request = team.cluster.release_of(&[worker], &[]);
+    team.cluster.release(&request, false, &[]).unwrap();
+    team.run(2).lose_leader(4).settle();
+    assert_eq!(team.look(), Files::first().look());
+}
+
+#[test]
 fn a_database_without_checks_goes_back_if_it_crashes_after_its_start_check() {
     let mut team = Team::new(true);
     let files = Files { db_version: 2, ..bad(Defect::FailingCheck, WEB) };

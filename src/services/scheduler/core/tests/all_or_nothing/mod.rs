@@ -64,13 +64,18 @@ impl History {
 
     /// Lets an old instance crash, or the leader fail, during the release. Returns the routes that were seen.
     fn deploy(&mut self, files: &Files) -> Vec<String> {
-        let (delay, incident) = (self.random.below(4), self.random.below(3));
-        println!("{files:?}, incident {incident} after {delay} s");
+        let (delay, incident) = (self.random.below(4), self.random.below(4));
+        self.team.engine_delay = [0, 8][self.random.below(2)];
+        println!(
+            "{files:?}, incident {incident} after {delay} s, engine late by {} s",
+            self.team.engine_delay
+        );
         self.team.deploy(files).unwrap();
         let mut routes = Vec::from_iter((0..delay).map(|_| self.team.run(1).route()));
         match incident {
             0 => self.team.crash_web(self.expected.build),
-            1 => _ = self.team.cluster.failover(),
+            1 => _ = self.team.lose_leader(0),
+            2 => _ = self.team.lose_leader(4),
             _ => {}
         }
         routes.extend(self.team.settle());

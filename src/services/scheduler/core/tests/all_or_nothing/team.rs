@@ -9,9 +9,9 @@ use mesoform_api::projects::Project;
 use mesoform_api::releases::{OnFailure, RollbackPlan, RollbackRequest};
 use mesoform_endpoints::Privacy;
 use mesoform_endpoints::routes::PrivacyRules;
-use mesoform_mesos::TaskState;
+use mesoform_mesos::{Keeping, TaskState};
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Above the time for which a release may wait for room, or for its database.
 const MAX_SECONDS: usize = 120;
@@ -22,6 +22,9 @@ pub struct Team {
     on_failure: Option<OnFailure>,
     entries: Entries,
     ages: BTreeMap<String, usize>,
+    /// For this many seconds after a crash, a busy engine reports no end. The agent says at once that the process has ended.
+    pub engine_delay: usize,
+    ended_processes: BTreeSet<String>,
 }
 
 impl Team {
@@ -37,6 +40,8 @@ impl Team {
             on_failure: (!has_safeguards).then_some(OnFailure::Undo),
             entries: Entries::new(None, PrivacyRules::new(&discovery(), true)),
             ages: BTreeMap::new(),
+            engine_delay: 0,
+            ended_processes: BTreeSet::new(),
         };
         team.deploy(&Files::first()).unwrap();
         team.settle();
@@ -109,6 +114,14 @@ impl Team {
         self
     }
 
+    /// No scheduler leads for this time. The master lists the tasks as running, and reports their crashes a second later.
+    pub fn lose_leader(&mut self, seconds: usize) -> &mut Self {
+        self.cluster.advance(seconds as f64);
+        self.ages.values_mut().for_each(|age| *age += seconds);
+        self.cluster.failover().list_agents().wait(1.0);
+        self
+    }
+
     /// Runs until no deployment is left. Returns the routes that were seen meanwhile, in their order.
     pub fn settle(&mut self) -> Vec<String> {
         let mut routes = vec![self.route()];
@@ -132,11 +145,14 @@ impl Team {
             if has(Defect::LateCrash) { 2 } else { 1 },
         );
         let ends = has(Defect::Crash) || has(Defect::LateCrash) || has(Defect::FailingMigration);
+        let delay = if task.instance.app.is_job_run() { 0 } else { self.engine_delay };
         if task.state == TaskState::Staging {
             self.cluster.unhealthy.extend(is_unhealthy.then(|| id.to_owned()));
             self.cluster.set_task_state(id, TaskState::Running);
-        } else if ends && age >= life {
+        } else if ends && age >= life + delay {
             self.cluster.set_task_state(id, TaskState::Failed);
+        } else if ends && age >= life && self.ended_processes.insert(id.to_owned()) {
+            self.cluster.report_keeping(id, Keeping::ASKS_TO_END);
         }
     }
 
