@@ -252,8 +252,13 @@ impl<'a> Team<'a> {
         if let Some(incident) = incident.filter(|_| has_happened) {
             self.outcome.happened.push(incident.to_string());
         }
-        let run = self.wait(running);
+        let mut run = self.wait(running);
         let is_unattended = incident == Some(Incident::CtrlC);
+        // The release may still run, and its result is open. The same command follows it to its end.
+        if has_lost_leader(&run) && !is_unattended && colleague.is_none() {
+            let site = self.site;
+            run = site.undisturbed(|| self.run(&as_strs(&command)));
+        }
         if files.defect.is_some() && run.success() {
             return Err(
                 Rule::FailureLeavesNoTrace.broken(format!("a bad release exits with 0\n{run}"))
