@@ -137,7 +137,7 @@ impl<'a> Clients<'a> {
         }
     }
 
-    /// Each round uses the next one.
+    /// Each round uses the next balancer.
     fn balancer(&self, round: usize) -> &Host {
         &self.site.hosts[round % self.site.hosts.len()]
     }

@@ -254,7 +254,7 @@ impl<'a> Team<'a> {
         }
         let mut run = self.wait(running);
         let is_unattended = incident == Some(Incident::CtrlC);
-        // The release may still run, and its result is open. The same command follows it to its end.
+        // The release may still be running. If the user repeats the command, it waits for the result.
         if has_lost_leader(&run) && !is_unattended && colleague.is_none() {
             let site = self.site;
             run = site.undisturbed(|| self.run(&as_strs(&command)));

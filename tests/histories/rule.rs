@@ -21,7 +21,7 @@ pub enum Rule {
 pub struct Violation {
     pub rule: Rule,
     pub evidence: String,
-    /// Leads to the place in the logs of the hosts.
+    /// When the test noticed it, for comparison with the logs of the hosts.
     pub found_at: Timestamp,
 }
 

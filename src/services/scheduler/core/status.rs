@@ -130,7 +130,7 @@ impl Core {
         self.update_health(&changed, update, now);
     }
 
-    /// Handles the statuses of [`Keeping`], and returns the instance as it is afterwards.
+    /// Records that the agent has restarted the task, or asks to end it (see [`Keeping`]). Returns the updated instance.
     fn record_keeping(
         &mut self,
         instance: &Arc<Instance>,

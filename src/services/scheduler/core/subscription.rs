@@ -35,7 +35,7 @@ impl Subscription {
         Self { master: Some(master), began: now.monotonic, ..Self::default() }
     }
 
-    /// How long the scheduler has heard of its tasks without a break; zero without a master.
+    /// The time since the scheduler subscribed at the master; zero without a subscription.
     pub fn age(&self, now: Now) -> Duration {
         if self.is_connected() { now.monotonic.saturating_sub(self.began) } else { Duration::ZERO }
     }

@@ -90,8 +90,8 @@ pub struct Instance {
     /// The last incarnation that has passed the readiness checks of its app.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready_incarnation: Option<u32>,
-    /// The incarnation whose process has ended, while a busy engine delays the task's last status. Its agent says that
-    /// only once, so a new leader must find it here.
+    /// Set if the process has ended, but the task is still RUNNING because the container engine is slow. The agent reports
+    /// this only once, so it is stored for the next leader.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ending_incarnation: Option<u32>,
     /// The task has started in an update or a drain, and is ready only after the start check.

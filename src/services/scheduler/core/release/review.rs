@@ -84,7 +84,7 @@ impl Core {
     /// Whether a release whose apps are all ready may end. Otherwise the review asks again.
     pub(super) fn has_settled(&mut self, release: &Deployment, now: Now) -> bool {
         let launched = release.targets.iter().filter(|it| it.action != Action::Scale);
-        // A crash before the subscription is reported only after it.
+        // A task may have crashed while this scheduler was not subscribed. The master needs a moment to report that.
         let left_to_listen = MIN_RUN_SECONDS - self.subscription.age(now).as_secs_f64();
         let seconds_left = |app: &Arc<AppDefinition>| {
             let crash = self.failure_streak(app).filter(|it| it.last.timestamp >= release.version);
