@@ -5,7 +5,7 @@
 //! | `cluster.rs`, `url.rs` | find the schedulers, from an inventory, a data folder or `--url` |
 //! | `access.rs` | which servers to trust, and which credentials to send |
 //! | `connector.rs` | connect to the scheduler that answers first, directly or through `tunnel.rs` |
-//! | this file | send requests, and repeat reads while schedulers fail |
+//! | this file | send requests, and repeat those without an effect while schedulers fail |
 
 mod access;
 mod cluster;
@@ -48,7 +48,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time limit for a body of JSON.
 const BODY_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a read is repeated. This covers an election after the leader's host has failed.
+/// How long a request is repeated. This covers an election after the leader's host has failed.
 const RETRY_PERIOD: Duration = Duration::from_secs(15);
 const RETRY_DELAY: Duration = Duration::from_millis(300);
 const MAX_BODY_BYTES: usize = 256 << 20;
@@ -101,7 +101,7 @@ impl ApiClient {
         &self.0.cluster.options
     }
 
-    /// Calls one of mesoform's own routes. A change is sent at most once.
+    /// Calls one of mesoform's own routes. A change takes effect at most once.
     ///
     /// # Errors
     /// Same as [`Self::get`].
@@ -133,7 +133,7 @@ impl ApiClient {
         read_json(self.read(build, RESPONSE_TIMEOUT).await?).await
     }
 
-    /// Sends a change, at most once. An empty answer is read as `null`.
+    /// Sends a change. Repeats it only if the scheduler answers that it had no effect. An empty answer is read as `null`.
     ///
     /// # Errors
     /// Same as [`Self::get`].
@@ -144,8 +144,14 @@ impl ApiClient {
         body: Option<&Value>,
     ) -> anyhow::Result<T> {
         self.begin_change().await?;
-        let response = self.send(json_request(method, path, body)?).await?;
-        read_json(self.check_status(response).await?).await
+        let deadline = Instant::now() + RETRY_PERIOD;
+        loop {
+            let response = self.send(json_request(method.clone(), path, body)?).await?;
+            if !asks_for_repetition(&response) || Instant::now() >= deadline {
+                return read_json(self.check_status(response).await?).await;
+            }
+            sleep(RETRY_DELAY).await;
+        }
     }
 
     /// Names the cluster, and makes sure that it is the one that the user means.
@@ -259,6 +265,12 @@ pub fn query_value(text: &str) -> String {
 fn is_temporary(status: StatusCode) -> bool {
     use StatusCode as S;
     [S::BAD_GATEWAY, S::SERVICE_UNAVAILABLE, S::GATEWAY_TIMEOUT].contains(&status)
+}
+
+/// A scheduler sends this header only if the request has changed nothing.
+fn asks_for_repetition(response: &Response<Body>) -> bool {
+    response.status() == StatusCode::SERVICE_UNAVAILABLE
+        && response.headers().contains_key(header::RETRY_AFTER)
 }
 
 fn json_request(method: Method, path: &str, body: Option<&Value>) -> anyhow::Result<Request<Body>> {

@@ -80,6 +80,22 @@ async fn reads_go_to_the_next_scheduler_but_changes_are_sent_once() {
 }
 
 #[tokio::test]
+async fn a_change_that_had_no_effect_is_repeated() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let client = client(&format!("--url http://{}", listener.local_addr().unwrap())).await;
+    let requests = Arc::new(AtomicUsize::new(0));
+    let answer = move |body: String| async move {
+        match requests.fetch_add(1, Ordering::SeqCst) {
+            0 | 1 => Err((StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "1")])),
+            _ => Ok(body),
+        }
+    };
+    tokio::spawn(axum::serve(listener, Router::new().fallback(answer)).into_future());
+    let body = Value::from("the definition");
+    assert_eq!(client.call::<Value>(Method::POST, "/v2/apps", Some(&body)).await.unwrap(), body);
+}
+
+#[tokio::test]
 async fn a_silent_scheduler_does_not_delay_the_connection() {
     let dir = tempfile::tempdir().unwrap();
     let port = cluster_server(dir.path(), Role::Scheduler).await;

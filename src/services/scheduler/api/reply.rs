@@ -25,6 +25,8 @@ pub struct ErrorResponse {
     body: Value,
     /// The allowed methods.
     allow: Option<String>,
+    /// The request had no effect, and may succeed soon.
+    may_be_repeated: bool,
 }
 
 /// The result of a request handler.
@@ -36,7 +38,7 @@ impl ErrorResponse {
     }
 
     pub fn with_body(status: StatusCode, body: Value) -> Self {
-        Self { status, body, allow: None }
+        Self { status, body, allow: None, may_be_repeated: false }
     }
 
     pub fn not_found(message: impl Into<String>) -> Self {
@@ -134,7 +136,10 @@ impl From<CommandError> for ErrorResponse {
     fn from(failure: CommandError) -> Self {
         match failure {
             CommandError::Refused(refusal) => refusal.into(),
-            other => Self::unavailable(other.to_string()),
+            CommandError::NotCommitted(_) => {
+                Self { may_be_repeated: true, ..Self::unavailable(failure.to_string()) }
+            }
+            CommandError::Unknown(_) => Self::unavailable(failure.to_string()),
         }
     }
 }
@@ -142,7 +147,8 @@ impl From<CommandError> for ErrorResponse {
 impl IntoResponse for ErrorResponse {
     fn into_response(self) -> Response {
         let allow = self.allow.map(|methods| [(header::ALLOW, methods)]);
-        (self.status, allow, Json(self.body)).into_response()
+        let retry = self.may_be_repeated.then_some([(header::RETRY_AFTER, "1")]);
+        (self.status, allow, retry, Json(self.body)).into_response()
     }
 }
 

@@ -219,6 +219,7 @@ async fn apps_are_shown_while_the_quorum_accepts_no_changes() {
     let refused = scheduler.send("DELETE", "/v2/apps/web", "").await;
     assert_eq!(refused.status, StatusCode::SERVICE_UNAVAILABLE);
     assert!(refused.message().contains("the disks are full"), "{}", refused.message());
+    assert_eq!(refused.headers["retry-after"], "1");
     assert_eq!(scheduler.get("/v2/apps/web").await.json()["app"]["id"], "/web");
 }
 
