@@ -54,6 +54,13 @@ impl Versions<'_> {
         (old.config_version() != new.config_version() && is_untried).then_some(old)
     }
 
+    /// The version that returns if the app's release is undone.
+    pub fn after_undo(self) -> Option<Arc<AppDefinition>> {
+        let lock = self.state.locks(self.app).find(|it| it.deployment.is_undoable())?;
+        let mut inherited = lock.deployment.inherited.iter().map(|it| &it.original);
+        self.state.definition_of(inherited.find(|it| it.app == *self.app).or(lock.original)?)
+    }
+
     /// The version that waits to serve.
     pub fn candidate(self) -> Option<Arc<AppDefinition>> {
         let is_held = self.state.locks(self.app).any(|lock| lock.is_held());

@@ -1,6 +1,9 @@
 //! Remembers which app holds a route that several apps claim, so that a later claimant does not take it.
 //!
 //! Only the losers have a record. Without records, as after an upgrade, the first id wins, and then holds the route.
+//!
+//! An app holds a route until the release that drops it has ended, since an undo brings the route back. Meanwhile the
+//! balancers give it to the other claimants.
 
 use super::changes::Draft;
 use super::{Core, Op, Output};
@@ -16,7 +19,21 @@ use std::sync::Arc;
 
 pub type LostRoutes = SharedMap<AppId, Arc<BTreeSet<String>>>;
 
-/// The routes that the versions in charge ask for. Clones are cheap.
+/// The versions whose routes an app claims.
+#[derive(Debug)]
+struct Claiming {
+    in_charge: Option<Arc<AppDefinition>>,
+    /// It keeps the routes that the app holds, and gains none.
+    after_undo: Option<Arc<AppDefinition>>,
+}
+
+impl Claiming {
+    fn addresses(&self) -> [Option<*const AppDefinition>; 2] {
+        [&self.in_charge, &self.after_undo].map(|it| it.as_ref().map(Arc::as_ptr))
+    }
+}
+
+/// The routes that the apps ask for. Clones are cheap.
 #[derive(Debug, Clone)]
 pub(super) struct Claims {
     settings: RouteSettings,
@@ -27,8 +44,9 @@ pub(super) struct Claims {
 
 #[derive(Debug)]
 struct Claimant {
-    definition: Arc<AppDefinition>,
-    routes: BTreeSet<String>,
+    versions: Claiming,
+    /// Each with the first version that asks for it.
+    routes: BTreeMap<String, Arc<AppDefinition>>,
 }
 
 /// The holders of a route before and after a change. A deployment group has several.
@@ -43,18 +61,21 @@ impl Claims {
         self.by_route.get(route).into_iter().flat_map(|all| all.iter())
     }
 
-    /// Returns the old and the new routes of the app, unless it has this definition already.
-    fn set(&mut self, app: &AppId, definition: Option<Arc<AppDefinition>>) -> Vec<String> {
-        if self.by_app.get(app).map(|it| Arc::as_ptr(&it.definition))
-            == definition.as_ref().map(Arc::as_ptr)
-        {
+    /// Returns the old and the new routes of the app, unless it has these versions already.
+    fn set(&mut self, app: &AppId, versions: Claiming) -> Vec<String> {
+        let known = self.by_app.get(app).map(|it| it.versions.addresses()).unwrap_or_default();
+        if known == versions.addresses() {
             return Vec::new();
         }
-        let old = self.by_app.remove(app).map(|it| it.routes.clone()).unwrap_or_default();
-        let new = definition
-            .as_ref()
-            .map(|it| routes::claims(&self.privacy.apply(it.published()), &self.settings))
-            .unwrap_or_default();
+        let mut routes = BTreeMap::new();
+        for version in versions.in_charge.iter().chain(&versions.after_undo) {
+            for route in routes::claims(&self.privacy.apply(version.published()), &self.settings) {
+                routes.entry(route).or_insert_with(|| version.clone());
+            }
+        }
+        let before = self.by_app.remove(app);
+        let old = BTreeSet::from_iter(before.iter().flat_map(|it| it.routes.keys()).cloned());
+        let new = BTreeSet::from_iter(routes.keys().cloned());
         for route in old.symmetric_difference(&new) {
             let mut all = self.by_route.remove(route.as_str()).unwrap_or_default();
             match new.contains(route) {
@@ -66,8 +87,8 @@ impl Claims {
             }
         }
         let both = old.union(&new).cloned().collect();
-        if let Some(definition) = definition {
-            self.by_app.insert(app.clone(), Arc::new(Claimant { definition, routes: new }));
+        if versions.in_charge.is_some() || versions.after_undo.is_some() {
+            self.by_app.insert(app.clone(), Arc::new(Claimant { versions, routes }));
         }
         both
     }
@@ -81,9 +102,13 @@ impl Claims {
 
     /// The apps that get `route`, by the rules of the balancers.
     fn winners(&self, route: &str, holders: &BTreeSet<AppId>) -> BTreeSet<AppId> {
-        let claimants = Vec::from_iter(
-            self.claimants(route).filter_map(|app| Some(&self.by_app.get(app)?.definition)),
-        );
+        let claimants = Vec::from_iter(self.claimants(route).filter_map(|app| {
+            let Claimant { versions, routes } = &**self.by_app.get(app)?;
+            let version = routes.get(route)?;
+            let is_in_charge =
+                versions.in_charge.as_ref().is_some_and(|it| Arc::ptr_eq(it, version));
+            (is_in_charge || holders.contains(app)).then_some(version)
+        }));
         if let [only] = claimants[..] {
             return [only.id.clone()].into();
         }
@@ -101,12 +126,12 @@ impl Claims {
     /// Returns the holders of the routes that the changed apps claim, or have claimed.
     fn change<'a>(
         &mut self,
-        changes: impl Iterator<Item = (&'a AppId, Option<Arc<AppDefinition>>)>,
+        changes: impl Iterator<Item = (&'a AppId, Claiming)>,
         lost: &LostRoutes,
     ) -> BTreeMap<String, Holders> {
         let earlier = self.clone();
         let touched =
-            BTreeSet::from_iter(changes.flat_map(|(app, definition)| self.set(app, definition)));
+            BTreeSet::from_iter(changes.flat_map(|(app, versions)| self.set(app, versions)));
         let decide = |route: String| {
             // A new leader knows no claims yet, but only the losers.
             let before = if earlier.by_app.is_empty() {
@@ -137,19 +162,21 @@ impl Core {
     /// Learns the claims of the stored apps, before a new leader's first input can add one.
     pub(super) fn load_route_holders(&mut self, output: &mut Output) {
         if self.claims.as_ref().is_some_and(|claims| claims.by_app.is_empty()) {
-            let all =
-                self.state.apps.keys().chain(self.state.lost_routes.keys()).cloned().collect();
+            let state = &self.state;
+            let changed = state.deployments().values().flat_map(|it| &it.targets).map(|it| &it.app);
+            let all = state.apps.keys().chain(state.lost_routes.keys()).chain(changed);
+            let all = all.cloned().collect();
             self.update_route_holders(&all, output);
         }
     }
 
     pub(super) fn update_route_holders(&mut self, apps: &BTreeSet<AppId>, output: &mut Output) {
         let Self { claims: Some(claims), state, .. } = self else { return };
-        let serving = apps
-            .iter()
-            .filter(|app| !app.is_job_run())
-            .map(|app| (app, state.versions_of(app).in_charge()));
-        let decided = claims.change(serving, &state.lost_routes);
+        let claiming = apps.iter().filter(|app| !app.is_job_run()).map(|app| {
+            let versions = state.versions_of(app);
+            (app, Claiming { in_charge: versions.in_charge(), after_undo: versions.after_undo() })
+        });
+        let decided = claims.change(claiming, &state.lost_routes);
         let affected = BTreeSet::from_iter(
             decided.keys().flat_map(|route| claims.claimants(route)).chain(apps),
         );
@@ -163,7 +190,7 @@ impl Core {
                     .by_app
                     .get(app)
                     .into_iter()
-                    .flat_map(|it| &it.routes)
+                    .flat_map(|it| it.routes.keys())
                     .filter(is_lost)
                     .cloned(),
             );
@@ -207,8 +234,12 @@ impl Core {
         let Some(mut claims) = self.claims.clone() else { return };
         let defined = draft.apps.iter().flat_map(|it| &it.definition);
         risks.extend(defined.filter_map(|new| self.risk_of_hiding(new)));
-        let (changed, changes) =
-            (draft.changed_apps(), draft.apps.iter().map(|it| (&it.app, it.definition.clone())));
+        let (changed, changes) = (
+            draft.changed_apps(),
+            draft.apps.iter().map(|it| {
+                (&it.app, Claiming { in_charge: it.definition.clone(), after_undo: None })
+            }),
+        );
         for (route, Holders { before, after }) in claims.change(changes, &self.state.lost_routes) {
             let (name, Some(new)) = (routes::shown(&route), after.difference(&before).next())
             else {

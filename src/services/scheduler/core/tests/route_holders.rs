@@ -1,7 +1,7 @@
 //! The holder of a host name keeps it.
 
 use super::simulation::Simulation;
-use crate::core::Refusal;
+use crate::core::{Command, Refusal};
 use crate::feed::{Addresses, Entries};
 use crate::records::LOST_ROUTES;
 use mesoform_api::risks::RiskKind;
@@ -34,6 +34,29 @@ fn a_copy_gets_the_name_only_when_its_holder_is_removed() {
         "also while the old instance drains"
     );
     simulation.expect_stored_state();
+}
+
+#[test]
+fn an_undone_release_leaves_the_name_with_its_holder() {
+    for is_undone in [true, false] {
+        let mut simulation = Simulation::with_agents(1);
+        simulation.command(Command::SetSafeguards(true)).unwrap();
+        super::serving::launch(simulation.create(app("/shop", json!({}))));
+        super::serving::launch(simulation.create(app("/copy", json!({}))));
+        let mut moved = app("/shop", json!({}));
+        moved["labels"]["HAPROXY_0_VHOST"] = json!("new.test");
+        let stuck = json!({ "id": "/worker", "cmd": "run", "constraints": [["rack", "IS", "x"]] });
+        let apps = if is_undone { vec![moved, stuck] } else { vec![moved] };
+        let release = simulation.release_of(&apps, &[]);
+        simulation.release(&release, false, RiskKind::ALL).unwrap();
+        super::serving::launch(&mut simulation);
+        assert_eq!(holders(simulation.wait(10.0).failover()), ["/copy", "/shop"]);
+        super::serving::launch(simulation.wait(40.0));
+        simulation.wait(10.0);
+        assert!(simulation.state().deployments().is_empty());
+        assert_eq!(holders(&simulation).contains(&"/copy".to_owned()), !is_undone);
+        assert_eq!(simulation.state().lost_routes.is_empty(), !is_undone);
+    }
 }
 
 #[test]
