@@ -8,9 +8,16 @@ use mesoform_mesos::Resources;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// By app: the id of an agent, for each predecessor that is stopping or has ended.
+/// By app: a room for each predecessor that is stopping or has ended.
 #[derive(Debug, Default)]
-pub struct Rooms(BTreeMap<AppId, BTreeMap<InstanceId, String>>);
+pub struct Rooms(BTreeMap<AppId, BTreeMap<InstanceId, Room>>);
+
+#[derive(Debug)]
+struct Room {
+    agent_id: String,
+    /// The agent did not answer when the room was kept, so it may never return.
+    is_doubtful: bool,
+}
 
 /// What was taken out of offers, by app and by the id of the offer.
 pub type SetAside = BTreeMap<AppId, BTreeMap<String, Resources>>;
@@ -19,7 +26,10 @@ impl Rooms {
     pub fn keep(&mut self, instance: &Instance) {
         if instance.reservation.is_none() && !instance.app.is_job_run() {
             let rooms = self.0.entry(instance.app.clone()).or_default();
-            rooms.entry(instance.id.clone()).or_insert_with(|| instance.agent_id.clone());
+            rooms.entry(instance.id.clone()).or_insert_with(|| Room {
+                agent_id: instance.agent_id.clone(),
+                is_doubtful: instance.unreachable_since.is_some(),
+            });
         }
     }
 
@@ -37,17 +47,24 @@ impl Rooms {
     pub fn take(&mut self, instance: &Instance) {
         let Some(rooms) = self.0.get_mut(&instance.app) else { return };
         let mut searched = rooms.iter().take(MAX_SEARCHED);
-        match searched.find(|(_, agent)| **agent == instance.agent_id).map(|(id, _)| id.clone()) {
+        let own = searched.find(|(_, room)| room.agent_id == instance.agent_id);
+        match own.map(|(id, _)| id.clone()) {
             Some(id) => _ = rooms.remove(&id),
             None => _ = rooms.pop_first(),
         }
     }
 
-    /// Keeps the rooms of stopping instances, and as many others as instances are `missing`.
+    /// Keeps the rooms of stopping instances, and as many others as instances are `missing`. Doubtful ones come last.
     pub fn limit(&mut self, app: &AppId, missing: usize, state: &State) {
         let Some(rooms) = self.0.get_mut(app) else { return };
         let mut left = 0..missing;
-        rooms.retain(|id, _| state.instance(app, id).is_some() || left.next().is_some());
+        for is_doubtful in [false, true] {
+            rooms.retain(|id, room| {
+                room.is_doubtful != is_doubtful
+                    || state.instance(app, id).is_some()
+                    || left.next().is_some()
+            });
+        }
         if rooms.is_empty() {
             self.0.remove(app);
         }
@@ -94,8 +111,8 @@ impl Core {
     /// The number of rooms of `app` on each agent.
     pub(super) fn rooms_of(&self, app: &AppId) -> BTreeMap<&str, usize> {
         let mut counts = BTreeMap::new();
-        for agent in self.rooms.0.get(app).into_iter().flat_map(|rooms| rooms.values()) {
-            *counts.entry(agent.as_str()).or_default() += 1;
+        for room in self.rooms.0.get(app).into_iter().flat_map(|rooms| rooms.values()) {
+            *counts.entry(room.agent_id.as_str()).or_default() += 1;
         }
         counts
     }
@@ -156,7 +173,7 @@ impl Core {
             .flatten()
             .filter(|(id, _)| state.instance(&app.id, id).is_none());
         let sizes = launched.map(|(agent, it)| (agent, it.cpus, it.mem));
-        let sizes = sizes.chain(rooms.map(|(_, agent)| (agent.as_str(), app.cpus, app.mem)));
+        let sizes = sizes.chain(rooms.map(|(_, it)| (it.agent_id.as_str(), app.cpus, app.mem)));
         let smaller = sizes.filter(|(_, cpus, mem)| *cpus < ready.cpus || *mem < ready.mem);
         let lack = |needed: f64, has: f64| (milli(needed) - milli(has)).try_into().unwrap_or(0);
         for (agent, cpus, mem) in
