@@ -193,7 +193,10 @@ impl Core {
         let Some(before) = self.state.definition_of(original) else {
             return current.map(|_| PlannedChange { app, definition: None, action: Action::Stop });
         };
+        let is_waiting = self.state.versions_of(&app).candidate().is_some();
         let is_skipped = match self.state.outcome(&before) {
+            // The release has not started this suspended app, so its rollback does not either.
+            _ if is_waiting && before.instances == 0 => false,
             Outcome::NeverReady => true,
             Outcome::Untested => current.is_some_and(|app| app.deadline_seconds().is_some()),
             Outcome::Ready | Outcome::Unknown => false,
