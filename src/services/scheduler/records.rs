@@ -47,6 +47,8 @@ pub const DRAINED: &str = "/mesoform/scheduler/drained/";
 
 /// The last failed task of each app. Earlier versions of mesoform ignore these records.
 pub const FAILURES: &str = "/mesoform/scheduler/failures/";
+/// How often the tasks of each app have failed in a row. Earlier versions of mesoform ignore these records.
+pub const FAILURE_STREAKS: &str = "/mesoform/scheduler/failure-streaks/";
 /// The latest releases that have failed, or missed their deadline.
 pub const ROLLBACKS: &str = "/mesoform/scheduler/rollbacks/";
 /// Which versions of each app became ready. Earlier versions of mesoform ignore these records.
@@ -112,6 +114,10 @@ pub fn instance_key(id: &InstanceId) -> String {
 
 pub fn failure_key(app: &AppId) -> String {
     format!("{FAILURES}{}", app.as_str().trim_start_matches('/'))
+}
+
+pub fn failure_streak_key(app: &AppId) -> String {
+    format!("{FAILURE_STREAKS}{}", app.as_str().trim_start_matches('/'))
 }
 
 pub fn rollback_key(version: Timestamp) -> String {
@@ -198,6 +204,7 @@ impl Record for DrainedHost {}
 impl Record for Rollback {}
 impl Record for Outcomes {}
 impl Record for TaskFailure {}
+impl Record for crate::model::FailureStreak {}
 impl Record for crate::model::ScalingRecord {}
 impl Record for GroupVersion {}
 

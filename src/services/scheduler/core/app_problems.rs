@@ -1,10 +1,10 @@
 //! Finds the apps that need their operator, for `mesoform status`. An app that is merely starting
 //! has no problem. To add a kind of problem, write a method of [`Check`], and list it in `problem`.
 
-use super::failure_streaks::{FailureStreak, LONG_RUN_SECONDS};
+use super::failure_streaks::LONG_RUN_SECONDS;
 use super::{Canary, CheckResult, View};
 use crate::model::{
-    Action, AppDefinition, AppId, Deployment, Goal, Instance, TaskFailure, Timestamp,
+    Action, AppDefinition, AppId, Deployment, FailureStreak, Goal, Instance, TaskFailure, Timestamp,
 };
 pub use mesoform_api::apps::{AppProblem, ProblemKind as Kind};
 use mesoform_mesos::TaskState;
@@ -81,7 +81,7 @@ impl View {
 
     /// The last task that has ended unexpectedly. In a crash loop, this may be a successful one.
     pub fn last_end(&self, id: &AppId) -> Option<&TaskFailure> {
-        let in_loop = self.failure_streaks.get(id).map(|streak| &streak.last);
+        let in_loop = self.state.failure_streaks.get(id).map(|streak| &streak.last);
         in_loop
             .into_iter()
             .chain(self.state.failures.get(id))
@@ -186,6 +186,11 @@ impl Check<'_> {
             true => self.healthy_since(it),
             false => it.started_at,
         };
+        // A new leader begins the checks again, and the task may have waited for it.
+        let learning_seconds = MAX_WAIT_SECONDS + self.app.min_run().as_secs_f64();
+        if self.age(self.view.leading_since) < seconds.min(learning_seconds) {
+            return None;
+        }
         let results = self.current().filter_map(|it| Some((it, self.view.readiness.get(&it.id)?)));
         let mut failing = results.filter(|(instance, result)| {
             let limit =
@@ -375,7 +380,7 @@ impl Check<'_> {
     fn streak(&self) -> Option<&FailureStreak> {
         let delay = self.app.max_launch_delay_seconds as f64;
         let max_age = delay + self.start_seconds() + 2.0 * LONG_RUN_SECONDS;
-        self.view.failure_streaks.get(&self.app.id).filter(|streak| {
+        self.view.state.failure_streaks.get(&self.app.id).filter(|streak| {
             streak.config_version == self.app.config_version()
                 && self.age(streak.last.timestamp) < max_age
         })

@@ -1,35 +1,31 @@
-//! Counts how often the tasks of an app have failed in a row. The counts are only kept in memory.
+//! Counts how often the tasks of an app have failed in a row. The counts are stored, so a new leader goes on with them.
 
 use super::Output;
 use super::{Core, Now};
-use crate::model::{AppDefinition, Instance, TaskFailure, Timestamp, delays_next_launch};
+use crate::model::{
+    AppDefinition, AppId, FailureStreak, Instance, TaskFailure, Timestamp, delays_next_launch,
+};
 use mesoform_mesos::TaskState;
 use std::sync::Arc;
 
 /// The failure of a task that ran for this many seconds begins a new streak.
 pub(super) const LONG_RUN_SECONDS: f64 = 120.0;
 
-/// Consecutive failures of the tasks of one configuration of an app.
-#[derive(Debug, Clone, PartialEq)]
-pub struct FailureStreak {
-    pub config_version: Timestamp,
-    /// Tasks that ran at the same time count once, so one failed host is not a loop.
-    pub count: u32,
-    /// When `count` was last increased.
-    counted_at: Timestamp,
-    pub last: Arc<TaskFailure>,
-    /// How long the last task ran.
-    pub run_seconds: f64,
-    /// The longest run of any failed task of this configuration, also of those before the streak.
-    pub longest_run_seconds: f64,
-}
-
 /// The limit for the stored message of a failure.
 const MAX_MESSAGE_CHARS: usize = 4096;
 
 impl Core {
     pub(super) fn failure_streak(&self, app: &AppDefinition) -> Option<&FailureStreak> {
-        self.failure_streaks.get(&app.id).filter(|it| it.config_version == app.config_version())
+        self.state
+            .failure_streaks
+            .get(&app.id)
+            .filter(|it| it.config_version == app.config_version())
+    }
+
+    pub(super) fn end_failure_streak(&mut self, app: &AppId) {
+        if self.state.failure_streaks.remove(app).is_some() {
+            self.changed_streaks.insert(app.clone());
+        }
     }
 
     /// Health checks may notice a lost host before the master does. The app is not at fault then.
@@ -37,8 +33,8 @@ impl Core {
         let is_its_kill = |streak: &FailureStreak| {
             streak.last.state == TaskState::Killed && streak.last.slave_id == instance.agent_id
         };
-        if self.failure_streaks.get(&instance.app).is_some_and(is_its_kill) {
-            self.failure_streaks.remove(&instance.app);
+        if self.state.failure_streaks.get(&instance.app).is_some_and(is_its_kill) {
+            self.end_failure_streak(&instance.app);
         }
     }
 
@@ -58,7 +54,7 @@ impl Core {
                 && run_seconds < LONG_RUN_SECONDS
                 && streak.last.timestamp.seconds_until(instance.staged_at) < max_delay
         };
-        let (count, counted_at) = match self.failure_streaks.get(&app.id).filter(continues) {
+        let (count, counted_at) = match self.state.failure_streaks.get(&app.id).filter(continues) {
             Some(streak) if instance.staged_at <= streak.counted_at => {
                 (streak.count, streak.counted_at)
             }
@@ -75,8 +71,12 @@ impl Core {
             run_seconds,
             longest_run_seconds,
         };
-        self.failure_streaks.insert(app.id.clone(), streak);
-        if app.keeps_data_outside_sandbox() {
+        self.state.failure_streaks.insert(app.id.clone(), streak);
+        self.changed_streaks.insert(app.id.clone());
+        // A later review could come after the release has stopped old instances, which its undo needs.
+        if counted_at == now.wall && self.state.versions_of(&app.id).after_undo().is_some() {
+            self.releases.review_now(now);
+        } else if app.keeps_data_outside_sandbox() {
             self.releases.review_soon(now);
         }
     }
@@ -118,5 +118,11 @@ impl Core {
         apps.iter()
             .filter_map(|app| self.state.failures.get(app))
             .for_each(|it| output.put_failure(it));
+        for app in std::mem::take(&mut self.changed_streaks) {
+            match self.state.failure_streaks.get(&app) {
+                Some(streak) => output.put_failure_streak(streak),
+                None => output.delete_failure_streak(&app),
+            }
+        }
     }
 }

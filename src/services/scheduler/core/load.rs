@@ -63,6 +63,9 @@ impl State {
         } else if key.starts_with(FAILURES) {
             let failure: TaskFailure = read(key, value)?;
             self.failures.insert(failure.app_id.clone(), Arc::new(failure));
+        } else if key.starts_with(crate::records::FAILURE_STREAKS) {
+            let streak: crate::model::FailureStreak = read(key, value)?;
+            self.failure_streaks.insert(streak.last.app_id.clone(), streak);
         } else if key.starts_with(ROLLBACKS) {
             let rollback: Rollback = read(key, value)?;
             Arc::make_mut(&mut self.rollbacks).insert(rollback.version, rollback);

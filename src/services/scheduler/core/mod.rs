@@ -122,14 +122,13 @@ use crate::model::{AppId, GroupId, InstanceId, Timestamp};
 use autoscale::Autoscaler;
 use backoffs::Backoffs;
 use events::EventLog;
-use failure_streaks::FailureStreak;
 use health::Health;
 use jobs::JobTimers;
 use kills::Kills;
 use launch_queue::LaunchQueue;
 use mesoform_api::monitoring::PastEvent;
 use mesoform_mesos::TaskState;
-use mesoform_sharedmap::{SharedMap, SharedSet};
+use mesoform_sharedmap::SharedSet;
 use preemption::Preemption;
 use random::Random;
 use reconcile::Reconciliation;
@@ -170,7 +169,6 @@ pub struct Core {
     silence: silence::Silence,
     takeover: takeover::Takeover,
     backoffs: Backoffs,
-    failure_streaks: SharedMap<AppId, FailureStreak>,
     leading_since: Timestamp,
     job_timers: JobTimers,
     kills: Kills,
@@ -182,6 +180,8 @@ pub struct Core {
     agents: slots::Agents,
     /// Apps whose last failure is not stored yet.
     new_failures: BTreeSet<AppId>,
+    /// The same for their streaks of failures.
+    changed_streaks: BTreeSet<AppId>,
     unreachable_instances: UnreachableInstances,
     reconciliation: Reconciliation,
     reservation_polling: ReservationPolling,
@@ -233,7 +233,6 @@ impl Core {
             service_subnets: BTreeSet::new(),
             silence: Default::default(),
             backoffs: Backoffs::default(),
-            failure_streaks: SharedMap::default(),
             leading_since: now.wall,
             kills: Kills::default(),
             health: Health::default(),
@@ -241,6 +240,7 @@ impl Core {
             fit_checks: Default::default(),
             agents: None,
             new_failures: BTreeSet::new(),
+            changed_streaks: BTreeSet::new(),
             unreachable_instances: UnreachableInstances::default(),
             reconciliation: Reconciliation::new(now),
             reservation_polling: ReservationPolling::new(now),

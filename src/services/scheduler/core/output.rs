@@ -1,7 +1,7 @@
 use super::Effect;
 use crate::model::{
-    AppDefinition, AppId, Deployment, DrainedHost, Group, GroupId, GroupVersion, Instance,
-    InstanceId, TaskFailure, Timestamp,
+    AppDefinition, AppId, Deployment, DrainedHost, FailureStreak, Group, GroupId, GroupVersion,
+    Instance, InstanceId, TaskFailure, Timestamp,
 };
 use crate::records;
 use mesoform_coordination::Op;
@@ -59,6 +59,14 @@ impl Output {
 
     pub(super) fn delete_failure(&mut self, app: &AppId) {
         self.delete(records::failure_key(app));
+    }
+
+    pub(super) fn put_failure_streak(&mut self, streak: &FailureStreak) {
+        self.put(records::failure_streak_key(&streak.last.app_id), streak);
+    }
+
+    pub(super) fn delete_failure_streak(&mut self, app: &AppId) {
+        self.delete(records::failure_streak_key(app));
     }
 
     pub(super) fn put_run(&mut self, run: &AppDefinition) {

@@ -45,6 +45,7 @@ pub struct State {
     /// Older versions of the root group.
     pub group_versions: BTreeMap<Timestamp, Arc<GroupVersion>>,
     pub failures: SharedMap<AppId, Arc<TaskFailure>>,
+    pub failure_streaks: SharedMap<AppId, crate::model::FailureStreak>,
     /// The latest releases that have failed or missed their deadline, by their version.
     pub rollbacks: Arc<BTreeMap<Timestamp, Rollback>>,
     /// The number of matching agents, for each app that runs on all of them. It is not stored.

@@ -1,6 +1,5 @@
 use super::autoscale::ScaledApp;
 use super::events::EventLog;
-use super::failure_streaks::FailureStreak;
 use super::launch_queue::PendingLaunches;
 use super::{Core, Now, OfferStats, ReadinessResult, Results, State, Totals};
 use crate::model::{AppDefinition, AppId, InstanceId, Timestamp};
@@ -30,7 +29,6 @@ pub struct View {
     pub unfinished: SharedSet<AppId>,
     pub(super) fit_checks: super::misfits::FitChecks,
     pub(super) invalid_at_load: SharedSet<AppId>,
-    pub(super) failure_streaks: SharedMap<AppId, FailureStreak>,
     pub(super) leading_since: Timestamp,
     /// Results of health checks.
     pub health: SharedMap<AppId, Results>,
@@ -80,7 +78,6 @@ impl View {
             unfinished: core.releases.unfinished().clone(),
             fit_checks: core.fit_checks.clone(),
             invalid_at_load: core.invalid_at_load.clone(),
-            failure_streaks: core.failure_streaks.clone(),
             leading_since: core.leading_since,
             health: core.health.results().clone(),
             readiness: core.readiness.results.clone(),

@@ -72,7 +72,7 @@ pub use container::{Container, ContainerKind, DockerImage, Parameter};
 pub use deployment::{Action, Deployment, InheritedApp, OriginalApp, OriginalGroup, Target};
 pub use drained_host::DrainedHost;
 pub use env_value::{EnvValue, SecretSource};
-pub use failure::TaskFailure;
+pub use failure::{FailureStreak, TaskFailure};
 pub use group::{Group, GroupChange, GroupId, GroupUpdate, GroupVersion};
 pub use health_check::{DEFAULT_DELAY_SECONDS, HealthCheck, HealthProtocol, IpProtocol};
 pub use instance::{Goal, Instance, delays_next_launch, is_active_state};

@@ -81,7 +81,7 @@ impl Core {
                     && ScalingPolicy::of(it).metric().is_none()
                     && !it.runs_on_every_agent()
             }) {
-                self.failure_streaks.remove(&app);
+                self.end_failure_streak(&app);
             }
             match definition {
                 Some(definition) => self.store_app(definition, output),
@@ -127,7 +127,7 @@ impl Core {
         if self.state.failures.remove(app).is_some() {
             output.delete_failure(app);
         }
-        self.failure_streaks.remove(app);
+        self.end_failure_streak(app);
         self.backoffs.reset(app);
         self.prune_versions(app, output);
     }

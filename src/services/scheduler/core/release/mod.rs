@@ -65,6 +65,10 @@ impl Releases {
         self.reviews.begin(now);
     }
 
+    pub fn review_now(&mut self, now: Now) {
+        self.reviews.begin_within(Duration::ZERO, now);
+    }
+
     pub fn next_deadline(&self) -> Option<Duration> {
         self.deadlines.next().into_iter().chain(self.reviews.due).min()
     }

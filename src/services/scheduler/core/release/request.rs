@@ -463,7 +463,7 @@ impl Core {
         for app in &result.retried {
             self.forget_final_failure(app, output);
             self.backoffs.reset(app);
-            self.failure_streaks.remove(app);
+            self.end_failure_streak(app);
             self.launch_queue.remove(app);
             self.dirty.insert(app.clone());
         }

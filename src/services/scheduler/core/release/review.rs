@@ -32,7 +32,7 @@ impl Reviews {
         self.begin_within(INTERVAL, now);
     }
 
-    fn begin_within(&mut self, time: Duration, now: Now) {
+    pub fn begin_within(&mut self, time: Duration, now: Now) {
         self.due = self.due.into_iter().chain([now.monotonic + time]).min();
     }
 }
@@ -49,7 +49,7 @@ pub fn is_fatal(kind: ProblemKind, release: &Deployment) -> bool {
 impl Core {
     /// For a step that must not be taken for a release that has failed since the last review.
     pub(in crate::core) fn review_releases_at_once(&mut self, now: Now, output: &mut Output) {
-        self.releases.reviews.begin_within(Duration::ZERO, now);
+        self.releases.review_now(now);
         self.review_releases(now, output);
     }
 

@@ -187,7 +187,7 @@ impl Core {
             return;
         }
         self.exchange(failed, Instance::clone(&old), false, now, output);
-        self.failure_streaks.remove(&old.app);
+        self.end_failure_streak(&old.app);
         // Half a dump is of no use. Other copies are complete, and stay.
         if let Some(failed) = self
             .state

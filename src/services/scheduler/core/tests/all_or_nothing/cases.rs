@@ -180,6 +180,16 @@ fn a_crash_while_no_scheduler_leads_completes_no_release() {
 }
 
 #[test]
+fn a_new_leader_goes_on_counting_crashes() {
+    let mut team = Team::new(true);
+    team.deploy(&bad(Defect::Crash, WEB)).unwrap();
+    for _ in 0..6 {
+        team.run(3).lose_leader(0);
+    }
+    assert!(last_undo(&team).restored.contains(&id(WEB)));
+}
+
+#[test]
 fn a_database_without_checks_goes_back_if_it_crashes_after_its_start_check() {
     let mut team = Team::new(true);
     let files = Files { db_version: 2, ..bad(Defect::FailingCheck, WEB) };
@@ -198,7 +208,8 @@ fn a_database_without_checks_goes_back_if_it_crashes_after_its_start_check() {
 
 #[test]
 fn a_kept_database_goes_back_only_if_each_of_its_runs_ends_soon() {
-    for (first_run_seconds, db_version) in [(10, 1), (30, 2)] {
+    let cases = [(10, false, 1), (30, false, 2), (30, true, 2)];
+    for (first_run_seconds, loses_leader, db_version) in cases {
         let mut team = Team::new(true);
         let [.., mut db] = Files { db_version: 2, ..bad(Defect::FailingCheck, DB) }.apps();
         db["healthChecks"][0]["gracePeriodSeconds"] = json!(1);
@@ -206,9 +217,12 @@ fn a_kept_database_goes_back_only_if_each_of_its_runs_ends_soon() {
         team.cluster.release(&request, false, &[]).unwrap();
         let plan = team.run(first_run_seconds).roll_back("/shop").unwrap();
         assert_eq!(Vec::from_iter(plan.kept.keys()), [DB]);
-        for _ in 0..3 {
+        for crash in 0..if loses_leader { 4 } else { 3 } {
             let running = team.cluster.tasks_where(|task| task.app == DB);
             team.cluster.set_task_state(&running[0], TaskState::Failed);
+            if loses_leader && crash == 0 {
+                team.lose_leader(0);
+            }
             team.run(10);
         }
         team.settle();
