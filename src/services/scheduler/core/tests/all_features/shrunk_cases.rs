@@ -302,3 +302,182 @@ fn an_import_between_two_restores_runs_no_second_copy() {
     ];
     assert_eq!(run(&apps, &steps), Violations::new());
 }
+
+fn bad(number: usize, quality: Quality, instances: usize) -> Release {
+    Release { quality, ..Release::good(number, instances) }
+}
+
+fn canary(app: usize, release: Release) -> Step {
+    Step::Canary { app, release, percent: 100, force: true }
+}
+
+#[test]
+fn an_undo_brings_a_host_name_back_that_another_app_also_claims() {
+    let apps = [
+        app(0, Kind::Plain, &[Deadline, WaitsForAgent, ReadinessCheck, PreDeploy, Service]),
+        app(1, Kind::Preemptible, &[Deadline, StopsFirst, WaitsForAgent]),
+    ];
+    let steps = [
+        release(&[Release::good(965, 2), Release::good(57, 2)], true),
+        Step::Run { seconds: 12 },
+        release(&[Release::good(322, 1), bad(16, Quality::FailsToStart, 1)], true),
+        Step::Run { seconds: 12 },
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}
+
+#[test]
+fn a_release_stops_no_old_instance_after_the_crash_that_fails_it() {
+    let apps = [
+        app(0, Kind::Plain, &[Deadline, Priority, ReadinessCheck]),
+        app(1, Kind::Plain, &[Deadline, Priority, StopsFirst, WaitsForAgent, Retention, Pod]),
+    ];
+    let steps = [
+        release(&[Release::good(699, 3), Release { cpus: 2, ..Release::good(454, 2) }], true),
+        Step::Run { seconds: 45 },
+        release(&[Release::good(478, 2), bad(334, Quality::FailsToStart, 1)], true),
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}
+
+#[test]
+fn a_long_time_without_a_leader_fails_no_start_check() {
+    let apps = [
+        app(0, Kind::Preemptible, &[Deadline, Priority, WaitsForAgent, HealthCheck, Service]),
+        app(1, Kind::Plain, &[Deadline, WaitsForAgent, Retention, Dependency, Service]),
+    ];
+    let steps = [
+        Step::Disturb { number: 815, phase: Phase::Canary, is_failover: false },
+        Step::Run { seconds: 45 },
+        canary(1, Release { cpus: 2, ..Release::good(348, 3) }),
+        Step::Run { seconds: 4 },
+        Step::DaysPass,
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}
+
+#[test]
+fn a_canary_that_crashes_or_lacks_room_is_a_failed_release() {
+    let apps = [
+        app(0, Kind::Autoscaled, &[WaitsForAgent, Retention, Pod]),
+        app(1, Kind::Volume, &[Priority, Pod]),
+        app(2, Kind::Autoscaled, &[Priority, StopsFirst, ReadinessCheck]),
+        app(3, Kind::Autoscaled, &[Deadline, WaitsForAgent, Retention, Pod]),
+    ];
+    let without_room = Release { cpus: 2, ..Release::good(382, 2) };
+    for release in [without_room, bad(754, Quality::FailsToStart, 1)] {
+        let steps = [canary(3, release), Step::Run { seconds: 45 }];
+        assert_eq!(run(&apps, &steps), Violations::new());
+    }
+}
+
+#[test]
+fn a_version_that_has_run_on_its_volume_outlasts_the_undo() {
+    let apps = [
+        app(0, Kind::Volume, &[Deadline, Priority, WaitsForAgent, HealthCheck, ReadinessCheck]),
+        app(
+            1,
+            Kind::Volume,
+            &[StopsFirst, WaitsForAgent, Retention, ReadinessCheck, Dependency, PreDeploy, Service],
+        ),
+    ];
+    let steps = [
+        release(&[bad(466, Quality::Broken, 2), Release::good(98, 2)], false),
+        Step::Run { seconds: 45 },
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}
+
+#[test]
+fn an_instance_on_a_hanging_engine_stops_once_its_replacement_serves() {
+    let common = [Deadline, Priority, StopsFirst, WaitsForAgent, Retention];
+    let apps = [
+        app(0, Kind::EveryAgent, &[&common[..], &[Pod]].concat()),
+        app(1, Kind::Plain, &[&common[..], &[ReadinessCheck, Service]].concat()),
+    ];
+    let larger = Release { cpus: 2, ..Release::good(468, 2) };
+    let steps = [
+        Step::Disturb { number: 215, phase: Phase::Canary, is_failover: false },
+        Step::Run { seconds: 12 },
+        Step::Kill { task: 14, scale: false },
+        Step::Release { releases: vec![(1, Release::good(693, 3))], force: false },
+        Step::Run { seconds: 45 },
+        Step::EngineHangs(1, true),
+        Step::Release { releases: vec![(1, larger)], force: true },
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}
+
+#[test]
+fn a_higher_index_still_serves_for_a_lower_one_after_its_scaling_was_ended() {
+    let apps = [
+        app(0, Kind::StableIndex, &[Deadline, Priority, StopsFirst, Retention, Service]),
+        app(
+            1,
+            Kind::Autoscaled,
+            &[WaitsForAgent, Retention, HealthCheck, ReadinessCheck, PreDeploy],
+        ),
+        app(2, Kind::Volume, &[Priority, StopsFirst, WaitsForAgent, Retention, ReadinessCheck]),
+        app(3, Kind::Volume, &[StopsFirst, ReadinessCheck, Dependency]),
+    ];
+    let steps = [
+        Step::ScaleRootGroup,
+        Step::UseCopy(9),
+        Step::Run { seconds: 4 },
+        Step::Transfer { volume: 12, awaits: Awaited::Dump, steps: 2 },
+        Step::Run { seconds: 4 },
+        Step::AgentSilent(0),
+        Step::Run { seconds: 12 },
+        Step::Remove(1),
+        Step::Run { seconds: 12 },
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}
+
+#[test]
+fn a_failed_migration_starts_no_suspended_app() {
+    let features =
+        [Deadline, Priority, WaitsForAgent, Retention, ReadinessCheck, PreDeploy, Service];
+    let steps = [
+        release(&[bad(820, Quality::FailsToStart, 1)], false),
+        Step::Run { seconds: 12 },
+        Step::Scale { app: 0, instances: 0 },
+        Step::Disturb { number: 855, phase: Phase::Migration, is_failover: false },
+    ];
+    assert_eq!(run(&[app(0, Kind::Preemptible, &features)], &steps), Violations::new());
+}
+
+#[test]
+fn a_room_on_a_silent_agent_displaces_no_usable_one() {
+    let apps = [
+        app(0, Kind::Plain, &[WaitsForAgent]),
+        app(1, Kind::Autoscaled, &[Deadline, Priority, StopsFirst, Retention, Dependency]),
+        app(2, Kind::EveryAgent, &[StopsFirst, WaitsForAgent, Retention, Dependency, Service]),
+        app(3, Kind::Preemptible, &[StopsFirst, WaitsForAgent, Retention, Pod]),
+    ];
+    let steps = [
+        Step::Run { seconds: 45 },
+        Step::Disturb { number: 970, phase: Phase::Canary, is_failover: false },
+        Step::Run { seconds: 24 },
+        Step::AgentSilent(1),
+        Step::Run { seconds: 5 },
+        Step::AgentSilent(2),
+        Step::Run { seconds: 24 },
+        Step::Disturb { number: 390, phase: Phase::Canary, is_failover: false },
+        Step::Disturb { number: 35, phase: Phase::Rolling, is_failover: true },
+        Step::Run { seconds: 45 },
+        Step::TaskCrashes(13),
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}
+
+#[test]
+fn the_version_of_a_possible_undo_gains_no_host_name() {
+    let apps = [
+        app(0, Kind::Plain, &[Deadline, Priority, StopsFirst, WaitsForAgent, Retention]),
+        app(1, Kind::Autoscaled, &[Retention, ReadinessCheck, Service]),
+    ];
+    let larger = Release { cpus: 2, ..Release::good(595, 2) };
+    let releases = vec![(0, bad(779, Quality::Typo, 1)), (1, larger)];
+    assert_eq!(run(&apps, &[Step::Deploy { releases, force: true }]), Violations::new());
+}

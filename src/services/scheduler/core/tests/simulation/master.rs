@@ -83,9 +83,9 @@ impl Simulation {
         let Some(definition) = state.versions_of(app).serving() else { return };
         let reachable = state.instances_of(app).filter(|i| i.state != TaskState::Unreachable);
         // As the manual says, `maximumOverCapacity` has no effect in the update of an app with a stable index. An index that
-        // the update scales away may serve for a lower one.
+        // is scaled away may serve for a lower one.
         let reachable = reachable.filter(|it| {
-            it.config_version == definition.config_version()
+            it.config_version == definition.config_version() && !state.has_served(it)
                 || !definition.has_stable_index()
                 || it.index.is_none_or(|index| index < definition.instances)
         });

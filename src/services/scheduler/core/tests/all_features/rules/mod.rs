@@ -1,17 +1,17 @@
 //! The guarantees, as checks of the tasks and volumes on the agents, and of the table of endpoints.
 //! Of the scheduler's own state, they use only what its API shows.
 
-use super::apps::{
-    App, DEADLINE_SECONDS, Feature, Kind, Quality, RETENTION_SECONDS, release_number,
-};
+mod releases;
+
+use super::apps::{App, Feature, Kind, Quality, RETENTION_SECONDS, release_number};
 use super::steps::{READER, Step};
 use crate::core::tests::simulation::{Simulation, Task, id};
 use crate::core::{Event, View};
 use crate::feed::{Addresses, Entries};
-use crate::model::{Action, AppDefinition, AppId, Deployment, Instance, Timestamp, milli};
+use crate::model::{AppDefinition, AppId, Instance, Timestamp, milli};
 use mesoform_api::volumes::lineage;
 use mesoform_endpoints::Health;
-use mesoform_endpoints::{Privacy, routes};
+use mesoform_endpoints::Privacy;
 use mesoform_mesos::obstacle;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -42,10 +42,12 @@ pub struct Rules<'a> {
     restored_at: Timestamp,
     /// The leader whose events are read, and the number of the next one.
     events: (u128, usize),
-    /// The app to which balancers have sent each host name at the last check.
+    /// The holder of each host name at the last check.
     holders: BTreeMap<String, String>,
     /// The apps of that check.
     published: Vec<Arc<mesoform_endpoints::App>>,
+    /// The ids of the deployments of that check.
+    deployments: Vec<Arc<str>>,
     identities: super::identities::Identities,
 }
 
@@ -72,6 +74,10 @@ struct History {
     canary: Option<Timestamp>,
     /// A failed command ends it.
     canary_had_command: bool,
+    /// From when the canary counts as a failed release, if it stays as it is.
+    canary_fails_at: Option<Timestamp>,
+    /// The releases of which a task has run.
+    started: BTreeSet<Option<usize>>,
 }
 
 impl<'a> Rules<'a> {
@@ -140,6 +146,7 @@ impl<'a> Rules<'a> {
         if self.events.0 != cluster.seed {
             (self.events, self.leading_since) = ((cluster.seed, 0), cluster.now().wall);
             self.entries = Entries::default();
+            self.histories.values_mut().for_each(|it| it.canary_fails_at = None);
         }
         // As the manual says, nothing tells a restored scheduler about the newer tasks of an agent that is down.
         let is_unknown = |task: &Task| {
@@ -158,7 +165,7 @@ impl<'a> Rules<'a> {
             self.check_uniqueness(app, cluster);
             self.check_lost_volumes(app, &view, cluster.now().wall);
             self.check_commands(app, cluster);
-            self.check_canary(app, &mut history, &view);
+            self.check_canary(app, &mut history, cluster, &view);
             self.check_release(app, &mut history, cluster, &view);
             self.histories.insert(app.id.clone(), history);
         }
@@ -182,9 +189,12 @@ impl<'a> Rules<'a> {
         }
         let table = self.entries.of(view, &mut Addresses::default());
         let published = Vec::from_iter(table.values().map(|it| it.app.clone()));
-        if !published.iter().map(Arc::as_ptr).eq(self.published.iter().map(Arc::as_ptr)) {
-            self.check_holders(&Vec::from_iter(published.iter().map(|it| &**it)));
-            self.published = published;
+        let deployments = Vec::from_iter(view.state.deployments().keys().cloned());
+        if !published.iter().map(Arc::as_ptr).eq(self.published.iter().map(Arc::as_ptr))
+            || deployments != self.deployments
+        {
+            self.check_holders(&Vec::from_iter(published.iter().map(|it| &**it)), view);
+            (self.published, self.deployments) = (published, deployments);
         }
         let is_learning = self.leading_since.seconds_until(now) < LEARNING_SECONDS;
         for app in self.apps {
@@ -303,6 +313,7 @@ impl<'a> Rules<'a> {
             |agent: usize| view.state.drained.contains_key(cluster.agents[agent].host.as_str());
         let must_go = |agent: usize| is_bound && is_drained(agent);
         let is_reachable = |agent: &usize| cluster.agents[*agent].reachable;
+        let added = history.serving.keys().filter(|id| !before.contains_key(*id)).count();
         for (task, agent) in before.iter().filter(|(id, _)| !history.serving.contains_key(*id)) {
             let host = &cluster.agents[*agent];
             // A scale-down may stop an instance on any host.
@@ -310,7 +321,7 @@ impl<'a> Rules<'a> {
                 && host.reachable
                 && host.attributes.contains_key(obstacle::ALL_TASKS);
             let can_start = !(Quality::of(&current).fits_nowhere() || is_bound && is_full);
-            let is_stuck = before.len() <= view.state.wanted_instances(&current)
+            let is_stuck = before.len() + added <= view.state.wanted_instances(&current)
                 && host.reachable
                 && host.engine_hangs
                 && current.needs_image();
@@ -441,132 +452,6 @@ impl<'a> Rules<'a> {
         });
         if commands.iter().filter(|id| !cluster.killed.contains(*id)).count() > 1 {
             self.report("two commands of an app run at once", format!("{commands:?}"));
-        }
-    }
-
-    fn check_canary(&mut self, app: &App, history: &mut History, view: &View) {
-        let canary = view.state.canary(&app.id).map(|it| it.candidate.config_version());
-        let before = std::mem::replace(&mut history.canary, canary);
-        let has_command = view.state.locks(&app.id).any(|lock| lock.waits_for_command());
-        let had_command = std::mem::replace(&mut history.canary_had_command, has_command);
-        if canary.is_some()
-            && !matches!(app.kind, Kind::Plain | Kind::Autoscaled | Kind::Preemptible)
-        {
-            self.report("an app without overlap has a canary", &app.id);
-        }
-        if before.is_none() || before == canary {
-            return;
-        }
-        let is_released =
-            view.state.versions_of(&app.id).serving().map(|it| it.config_version()) == before;
-        let is_asked = match self.step {
-            Some(Step::Promote(_) | Step::Restore) => true,
-            Some(
-                Step::Deploy { .. }
-                | Step::Release { .. }
-                | Step::Disturb { .. }
-                | Step::Rollback(_)
-                | Step::Canary { .. }
-                | Step::Remove(_)
-                | Step::CancelDeployment { .. },
-            ) => !is_released,
-            _ => !is_released && had_command,
-        };
-        if !is_asked {
-            self.report(
-                "a canary ends without a decision",
-                format!("{} in {:?}", app.id, self.step),
-            );
-        }
-        // Its deadline begins now.
-        history.version = Timestamp::default();
-    }
-
-    fn check_release(
-        &mut self,
-        app: &App,
-        history: &mut History,
-        cluster: &Simulation,
-        view: &View,
-    ) {
-        let (now, current) = (cluster.now().wall, view.state.apps.get(&app.id));
-        let Some(current) = current.filter(|it| it.instances > 0) else {
-            (history.bad_since, history.was_good) = (None, false);
-            return;
-        };
-        if view.state.locks(&app.id).any(|it| it.deployment.progress.canary_percent().is_some()) {
-            (history.bad_since, history.instances) = (None, 0);
-            return;
-        }
-        let is_changed =
-            std::mem::replace(&mut history.version, current.version) != current.version;
-        let has_shrunk =
-            std::mem::replace(&mut history.instances, current.instances) > current.instances;
-        if Quality::of(current) == Quality::Good {
-            history.bad_since = None;
-            history.was_good |=
-                view.state.locks(&app.id).next().is_none() && !history.serving.is_empty();
-            return;
-        }
-        // Until its command has succeeded, the good version is the one that scales.
-        let is_released = !view.state.locks(&app.id).any(|lock| lock.waits_for_command());
-        if is_released && has_shrunk && !is_changed && !history.serving.is_empty() {
-            self.report("an app scales down while it cannot scale up again", &app.id);
-        }
-        // Without checks, only a comparison with running predecessors finds a broken release. An app
-        // without a minimum is deployed while there is no room for it.
-        let is_undetectable = Quality::of(current) == Quality::Broken && !app.has_checks()
-            || app.kind == Kind::Preemptible && !Quality::of(current).fits_nowhere();
-        if is_undetectable
-            && history.serving.values().all(|agent| !cluster.agents[*agent].reachable)
-        {
-            (history.bad_since, history.was_good) = (None, false);
-        }
-        if is_changed && history.was_good && app.has(Feature::Deadline) {
-            history.bad_since = Some(now);
-        }
-        let since = history.bad_since.map(|since| since.max(self.leading_since));
-        if since.is_some_and(|since| since.seconds_until(now) > DEADLINE_SECONDS + 2.0) {
-            self.report("a bad release outlasts its deadline", &app.id);
-        }
-    }
-
-    fn check_success(&mut self, deployment: &Deployment, view: &View) {
-        for target in deployment.targets.iter().filter(|_| !deployment.progress.is_rollback()) {
-            let Some(current) = view.state.apps.get(&target.app) else { continue };
-            let Some(app) = self.apps.iter().find(|app| app.id == target.app) else { continue };
-            let is_excused = match Quality::of(current) {
-                Quality::Good => true,
-                _ if app.kind == Kind::EveryAgent && !self.histories[&app.id].was_good => true,
-                Quality::Typo | Quality::TooLarge => false,
-                _ if app.kind == Kind::Preemptible => true,
-                quality => quality == Quality::Broken && !app.has_checks(),
-            };
-            let is_release = matches!(target.action, Action::Start | Action::Restart);
-            if is_release
-                && current.version == deployment.version
-                && current.instances > 0
-                && !is_excused
-            {
-                self.report("a release succeeds without running", &app.id);
-            }
-        }
-    }
-
-    fn check_holders(&mut self, apps: &[&mesoform_endpoints::App]) {
-        let settings = Default::default();
-        let before = std::mem::take(&mut self.holders);
-        for (app, assigned) in
-            apps.iter().zip(routes::assign(apps, &settings)).filter(|(app, _)| !app.is_removed)
-        {
-            let held = assigned.claims();
-            if routes::claims(app, &settings)
-                .difference(&held)
-                .any(|name| before.get(name).is_some_and(|it| **it == *app.id))
-            {
-                self.report("an app has lost a host name that it still claims", &app.id);
-            }
-            self.holders.extend(held.into_iter().map(|name| (name, app.id.to_string())));
         }
     }
 }
