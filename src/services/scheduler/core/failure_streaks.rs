@@ -3,7 +3,7 @@
 use super::Output;
 use super::{Core, Now};
 use crate::model::{
-    AppDefinition, AppId, FailureStreak, Instance, TaskFailure, Timestamp, delays_next_launch,
+    AppDefinition, AppId, FailureStreak, Instance, TaskFailure, delays_next_launch,
 };
 use mesoform_mesos::TaskState;
 use std::sync::Arc;
