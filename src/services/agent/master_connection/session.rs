@@ -11,6 +11,8 @@ use tokio::sync::{mpsc, watch};
 /// Idle timeout of the master's stream. It is longer than any ping interval that operators can set. The
 /// keep-alive probes detect a failed master much sooner.
 const PING_TIMEOUT: Duration = Duration::from_secs(15 * 60);
+/// How long the stream is still read after the master has refused a report.
+const LAST_MESSAGES_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A registration, from the first message to the end of the stream.
 pub struct Session<'a> {
@@ -44,11 +46,8 @@ impl<'a> Session<'a> {
         response: Response,
         outgoing: &mut mpsc::Receiver<Outgoing>,
     ) -> ConnectionError {
-        let (client, url) = (self.client, self.url);
-        tokio::select! {
-            ended = self.receive(response.bytes_stream()) => ended,
-            ended = post::send_messages(client, url, outgoing) => ended,
-        }
+        let sending = post::send_messages(self.client, self.url, outgoing);
+        receive_while_sending(self.receive(response.bytes_stream()), sending).await
     }
 
     async fn receive<S, B>(&mut self, stream: S) -> ConnectionError
@@ -96,6 +95,22 @@ impl<'a> Session<'a> {
     }
 }
 
+/// A master that removes an agent refuses its reports at once. Its order to shut down may still be on the stream.
+async fn receive_while_sending(
+    receiving: impl Future<Output = ConnectionError>,
+    sending: impl Future<Output = ConnectionError>,
+) -> ConnectionError {
+    let mut receiving = std::pin::pin!(receiving);
+    let ended = tokio::select! {
+        ended = &mut receiving => return ended,
+        ended = sending => ended,
+    };
+    if matches!(ended, ConnectionError::RegisterAgain) {
+        let _ = tokio::time::timeout(LAST_MESSAGES_TIMEOUT, receiving).await;
+    }
+    ended
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -122,5 +137,20 @@ mod tests {
         });
         let ended = session.receive(messages).await;
         assert!(matches!(ended, ConnectionError::StreamEnded), "{ended}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_last_message_arrives_although_a_report_was_refused_before() {
+        let (messages, mut received) = mpsc::channel(1);
+        let receiving = async {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            messages.send("shutdown").await.unwrap();
+            // A master that has crashed does not close the stream.
+            std::future::pending().await
+        };
+        let sending = async { ConnectionError::RegisterAgain };
+        let ended = receive_while_sending(receiving, sending).await;
+        assert!(matches!(ended, ConnectionError::RegisterAgain), "{ended}");
+        assert_eq!(received.try_recv(), Ok("shutdown"));
     }
 }
