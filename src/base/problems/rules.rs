@@ -18,6 +18,9 @@ pub const CRASH_WINDOW: Duration = Duration::from_secs(300);
 /// A loop is over at the earliest when the service has not crashed for this long.
 const MIN_STABLE: Duration = Duration::from_secs(15);
 
+/// What a voter reports while it knows no leader, as etcd does.
+const NO_LEADER: &str = "etcdserver: no leader";
+
 /// The subject of an obstacle, after its host, if the engine does not run. One that hangs is `engine`.
 pub const STOPPED_ENGINE: &str = "stopped-engine";
 /// The same for a disk that is full or read-only.
@@ -47,6 +50,10 @@ pub fn of_member(kind: Kind, member: &Member) -> Option<Problem> {
     let problem = if member.is_out_of_space {
         let cure = "free some on its disk; `mesoform status` tells whether the quorum's own limit is reached";
         Problem::new(kind, address, format!("the {kind} on {host} is out of space"), cure)
+    } else if error == NO_LEADER {
+        let cause = format!("the {kind} on {host} runs, but cannot reach a leading voter");
+        let cure = "`mesoform status` shows whether the other voters run, and `mesoform doctor` whether the network blocks them";
+        Problem::new(kind, address, cause, cure)
     } else {
         Problem::new(kind, address, format!("the {kind} on {host} fails: {error}"), START_SERVICE)
     };
@@ -135,4 +142,17 @@ fn is_within(days: u32, end: Timestamp, now: Timestamp) -> bool {
 
 fn day(time: Timestamp) -> String {
     time.to_string().chars().take("2000-01-01".len()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_voter_without_a_leader_is_not_taken_for_a_stopped_one() {
+        let problem = Some("etcdserver: no leader".to_owned());
+        let voter = Member { host: "h3".into(), reachable: true, problem, ..Member::default() };
+        let found = of_member(Kind::Voter, &voter).unwrap();
+        assert_eq!(found.cause, "the voter on h3 runs, but cannot reach a leading voter");
+    }
 }
