@@ -1,7 +1,7 @@
 //! Keeps one problem for each cause.
 
 use crate::causes::explains;
-use crate::paths;
+use crate::paths::{self, PathsToLeaders};
 use mesoform_api::monitoring::{Kind, Problem};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,11 +30,13 @@ struct Causes<'a> {
     by_host: BTreeMap<&'a str, Vec<&'a Problem>>,
     /// The apps that a lost host affects.
     affected_apps: BTreeSet<&'a str>,
+    paths: PathsToLeaders<'a>,
 }
 
 impl<'a> Causes<'a> {
     fn of(findings: &'a [Problem]) -> Self {
-        let mut causes = Self { by_host: BTreeMap::new(), affected_apps: BTreeSet::new() };
+        let paths = PathsToLeaders::of(findings);
+        let mut causes = Self { by_host: BTreeMap::new(), affected_apps: BTreeSet::new(), paths };
         for finding in findings {
             if let Some(host) = &finding.host {
                 causes.by_host.entry(host).or_default().push(finding);
@@ -52,6 +54,7 @@ impl<'a> Causes<'a> {
         }
         let on_host = finding.host.as_deref().and_then(|host| self.by_host.get(host));
         on_host.into_iter().flatten().any(|cause| explains(cause, finding.kind))
+            || self.paths.explain(finding)
     }
 }
 
@@ -94,6 +97,20 @@ mod tests {
     fn two_faults_of_one_host_are_two_problems() {
         let findings = [Kind::DiskSpace, Kind::Obstacle, Kind::Checks, Kind::DiskSpace];
         assert_eq!(causes(findings.map(|kind| on("h1", kind))), ["h1: obstacle", "h1: disk-space"]);
+    }
+
+    #[test]
+    fn a_broken_path_to_a_leader_is_one_problem() {
+        let path = |host, kind, peer| on(host, kind).with_peers([peer]);
+        let probes = [path("h1", Kind::Overlay, "h2"), path("h2", Kind::Tunnel, "h1")];
+        let with = |more: &[Problem]| causes(probes.iter().chain(more).cloned());
+        let (voter, agent) = (path("h1", Kind::Voter, "h2"), path("h2", Kind::Agent, "h1"));
+        assert_eq!(with(&[path("h1", Kind::Agent, "h2")]), ["h1: agent"]);
+        assert_eq!(with(&[agent, voter.clone()]), ["h1: voter"]);
+        assert_eq!(with(&[voter, path("h1", Kind::Agent, "h3")]), ["h1: voter", "h1: agent"]);
+        for other_fault in [on("h1", Kind::Agent), path("h1", Kind::Agent, "h3")] {
+            assert_eq!(with(&[other_fault]), ["h1: agent", "h2: tunnel"]);
+        }
     }
 
     #[test]

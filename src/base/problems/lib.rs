@@ -15,3 +15,4 @@ pub mod rules;
 pub use causes::{explains, is_of_a_service};
 pub use cures::name_cluster;
 pub use judge::{Verdict, judge};
+pub use paths::lacks_leader;

@@ -12,6 +12,40 @@ fn is_about_paths(finding: &Problem) -> bool {
     NETWORK_KINDS.contains(&finding.kind) && finding.host.is_some() && !finding.peers.is_empty()
 }
 
+/// Whether a voter or an agent runs, but does not reach its leader, whose host is the peer.
+pub fn lacks_leader(finding: &Problem) -> bool {
+    matches!(finding.kind, Kind::Voter | Kind::Agent)
+        && finding.host.is_some()
+        && !finding.peers.is_empty()
+}
+
+/// The paths on which a service does not reach its leader. A voter notices a broken path first, an agent soon after, and
+/// the probes much later. The first of them stands for the others, so that the alert stays the same.
+pub struct PathsToLeaders<'a> {
+    of_voters: BTreeSet<Path<'a>>,
+    of_agents: BTreeSet<Path<'a>>,
+}
+
+impl<'a> PathsToLeaders<'a> {
+    pub fn of(findings: &'a [Problem]) -> Self {
+        let of_kind = |kind| {
+            let found = findings.iter().filter(|it| it.kind == kind && lacks_leader(it));
+            found.flat_map(paths_of).collect()
+        };
+        Self { of_voters: of_kind(Kind::Voter), of_agents: of_kind(Kind::Agent) }
+    }
+
+    pub fn explain(&self, finding: &Problem) -> bool {
+        let mut paths = paths_of(finding);
+        if is_about_paths(finding) {
+            return paths.all(|it| self.of_voters.contains(&it) || self.of_agents.contains(&it));
+        }
+        finding.kind == Kind::Agent
+            && lacks_leader(finding)
+            && paths.all(|path| self.of_voters.contains(&path))
+    }
+}
+
 /// A host that is down, or whose overlay service fails, has its own problem.
 pub fn without_lost_peers(mut findings: Vec<Problem>) -> Vec<Problem> {
     let is_lost = |finding: &&Problem| explains(finding, Kind::Overlay);

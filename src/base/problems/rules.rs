@@ -38,22 +38,25 @@ pub fn of_members(voters: &[Member], masters: &[Member], schedulers: &[Member]) 
     for (kind, all) in
         [(Kind::Voter, voters), (Kind::Master, masters), (Kind::Scheduler, schedulers)]
     {
-        findings.extend(all.iter().filter_map(|member| of_member(kind, member)));
+        let leader = all.iter().find(|member| member.leader).map(|member| member.host.as_str());
+        findings.extend(all.iter().filter_map(|member| of_member(kind, member, leader)));
     }
     findings
 }
 
 /// A voter, master or scheduler that does not answer, or reports an error.
-pub fn of_member(kind: Kind, member: &Member) -> Option<Problem> {
+fn of_member(kind: Kind, member: &Member, leader: Option<&str>) -> Option<Problem> {
     let (host, error) = (&member.host, member.problem.as_ref()?);
     let address = member.address.rsplit_once(':').map_or(&*member.address, |(ip, _)| ip);
     let problem = if member.is_out_of_space {
         let cure = "free some on its disk; `mesoform status` tells whether the quorum's own limit is reached";
         Problem::new(kind, address, format!("the {kind} on {host} is out of space"), cure)
     } else if error == NO_LEADER {
-        let cause = format!("the {kind} on {host} runs, but cannot reach a leading voter");
+        let target =
+            leader.map_or("a leading voter".into(), |it| format!("the leading voter on {it}"));
+        let cause = format!("the {kind} on {host} runs, but cannot reach {target}");
         let cure = "`mesoform status` shows whether the other voters run, and `mesoform doctor` whether the network blocks them";
-        Problem::new(kind, address, cause, cure)
+        Problem::new(kind, address, cause, cure).with_peers(leader)
     } else {
         Problem::new(kind, address, format!("the {kind} on {host} fails: {error}"), START_SERVICE)
     };
@@ -152,7 +155,12 @@ mod tests {
     fn a_voter_without_a_leader_is_not_taken_for_a_stopped_one() {
         let problem = Some("etcdserver: no leader".to_owned());
         let voter = Member { host: "h3".into(), reachable: true, problem, ..Member::default() };
-        let found = of_member(Kind::Voter, &voter).unwrap();
+        let found = of_member(Kind::Voter, &voter, None).unwrap();
         assert_eq!(found.cause, "the voter on h3 runs, but cannot reach a leading voter");
+
+        let leader = Member { host: "h1".into(), leader: true, ..Member::default() };
+        let found = of_members(&[leader, voter], &[], &[]).remove(0);
+        assert_eq!(found.cause, "the voter on h3 runs, but cannot reach the leading voter on h1");
+        assert_eq!(found.peers, ["h1"]);
     }
 }

@@ -21,6 +21,8 @@ const REBOOT_TIME: Duration = Duration::from_secs(15);
 const MAINTENANCE_TIME: Duration = Duration::from_secs(22);
 const BLACKOUT_TIME: Duration = Duration::from_secs(7);
 const NO_MAJORITY_TIME: Duration = Duration::from_secs(60);
+/// Services, probes and apps each notice a broken path at another time, and each could send an alert.
+const DISCONNECT_TIME: Duration = Duration::from_secs(60);
 const SMALL_DISK_MIB: u32 = 200;
 const SMALL_MEMORY_MIB: u32 = 700;
 /// Takes 16 MiB each second. It ends at 1 GiB, so that it cannot harm the machine.
@@ -121,6 +123,7 @@ pub fn inject(site: &Site<'_>, fault: &Fault, meanwhile: impl FnOnce()) {
         FaultKind::Disconnect => {
             let other = &site.hosts[fault.next_host() - 1];
             rig.disconnect(host, other);
+            sleep(DISCONNECT_TIME);
             meanwhile();
             rig.connect(host, other);
         }

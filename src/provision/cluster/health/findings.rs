@@ -6,7 +6,7 @@ use crate::report::{HostReport, Reports, View};
 use crate::{ClusterSpec, Service};
 use mesoform_api::monitoring::{Kind, Problem};
 use mesoform_api::tokens::JOIN_TOKEN;
-use mesoform_problems::{explains, judge, rules};
+use mesoform_problems::{explains, judge, lacks_leader, rules};
 
 impl Health {
     pub(super) fn check_findings(&mut self, spec: &ClusterSpec, reports: &Reports, views: &Views) {
@@ -47,18 +47,30 @@ impl Health {
                     effect.kind = found.kind;
                 }
             }
-            // Failed connections between the same hosts are the same fault.
-            let ends = Vec::from_iter(found.host.iter().chain(&found.peers));
-            for same in self.problems.iter_mut().filter(|_| !found.warning && ends.len() > 1) {
-                if same.kind == Kind::Host
-                    && same.host.as_ref().is_some_and(|host| ends.contains(&host))
-                {
-                    same.kind = found.kind;
-                }
-            }
+            self.explain_broken_path(&found);
             // The report of the service itself is newer, and says more.
-            if found.replaces.is_none() {
+            if found.replaces.is_none() && !lacks_leader(&found) {
                 self.add(found);
+            }
+        }
+    }
+
+    /// Failed connections between the same hosts are the same fault. So is an agent there that lacks its master on the
+    /// other host, if a voter has reported the path.
+    fn explain_broken_path(&mut self, found: &Problem) {
+        if found.warning || found.peers.is_empty() {
+            return;
+        }
+        let is_end = |host: &Option<String>| {
+            *host == found.host || host.as_ref().is_some_and(|host| found.peers.contains(host))
+        };
+        for same in self.problems.iter_mut().filter(|problem| is_end(&problem.host)) {
+            let lacks_master = same.kind == Kind::Agent
+                && !same.stopped
+                && is_end(&self.leading_master)
+                && self.leading_master != same.host;
+            if same.kind == Kind::Host || lacks_master && found.kind == Kind::Voter {
+                same.kind = found.kind;
             }
         }
     }
@@ -109,6 +121,7 @@ fn of_leader(spec: &ClusterSpec, views: &Views, is_lost: impl Fn(&str) -> bool) 
     let counted = |problem: Problem| match problem.kind {
         Kind::Outage | Kind::Responses => Some(problem),
         Kind::Agent if problem.subject == JOIN_TOKEN => Some(problem),
+        _ if lacks_leader(&problem) => Some(problem),
         // It has never changed the exit code of `status`.
         Kind::Receiver => Some(problem.into_warning()),
         Kind::Host | Kind::Memory => is_lost(problem.host.as_deref()?).then_some(problem),

@@ -1,7 +1,7 @@
 //! `status` shows what the leading scheduler would send.
 
 use super::*;
-use crate::report::View;
+use crate::report::{FailedConnection, View};
 
 const AGENT: &str = "a1.example.org";
 
@@ -72,4 +72,30 @@ fn only_a_lost_host_gets_its_warnings_from_the_leader() {
 
     reports.insert(AGENT.into(), Err(RunError::Unreachable("timed out".into())));
     assert_eq!(warnings(&reports), ["a1.example.org: nearly full; free some"]);
+}
+
+#[test]
+fn a_broken_path_has_the_kind_of_the_one_alert_about_it() {
+    for kind in [Kind::Agent, Kind::Voter] {
+        let mut reports = healthy_reports();
+        let View::Agent(agent) = view_of(&mut reports, "m1", Service::Agent) else { panic!() };
+        agent.status.findings.push(Problem::new(Kind::Overlay, "", "", "").with_peers([AGENT]));
+        let View::Master(master) = view_of(&mut reports, "m1", Service::Master) else { panic!() };
+        master.agents.retain(|agent| agent.hostname != AGENT);
+        let View::Scheduler(leader) = view_of(&mut reports, "m1", Service::Scheduler) else {
+            panic!()
+        };
+        leader.problems.push(Problem::new(kind, "", "", "").with_peers(["m1"]).on_host(AGENT));
+        let (address, cause) = (spec().host("m1").unwrap().at(5050), "timed out".to_owned());
+        let failed = FailedConnection { service: Service::Master, address, cause };
+        reports.get_mut(AGENT).unwrap().as_mut().unwrap().failed_connections.push(failed);
+
+        let problems = status(&reports).problems;
+        let shown = Vec::from_iter(problems.iter().map(|it| (it.kind, it.message.as_str())));
+        let expected = [
+            (kind, "its agent is not registered with the leading master"),
+            (kind, "it cannot connect to m1 (master port 5050): timed out"),
+        ];
+        assert_eq!(shown, expected);
+    }
 }

@@ -7,7 +7,7 @@ use crate::model::{AppDefinition, AppId, GroupId, Timestamp};
 use crate::secrets::Secrets;
 use mesoform_alerts::{Boot, OutageWatch};
 use mesoform_api::monitoring::{Kind, Problem};
-use mesoform_problems::{Verdict, is_of_a_service, judge, rules};
+use mesoform_problems::{Verdict, is_of_a_service, judge, lacks_leader, rules};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long a past outage stays in the list.
@@ -68,6 +68,9 @@ impl Checker {
         // A host that was removed may keep its lease, and so its tunnels, for a day.
         let answering = facts.answering_hosts();
         findings.retain_mut(|finding| {
+            if lacks_leader(finding) {
+                return true;
+            }
             let had_peers = !finding.peers.is_empty();
             finding.peers.retain(|peer| {
                 answering.contains(peer.as_str()) && !self.hosts.has_just_returned(peer)

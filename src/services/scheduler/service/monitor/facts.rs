@@ -122,14 +122,9 @@ impl Facts {
         let Self { settings, health, .. } = self;
         let voters = Vec::from_iter(health.quorum.iter().map(|voter| voter.address.clone()));
         let schedulers = settings.store.as_ref().map_or(&[][..], |store| &store.peers);
-        let mut findings = Vec::new();
         // The elections also remember removed hosts, and lack those that were down from the start.
-        for (kind, expected, members) in [
-            (Kind::Voter, &voters[..], &health.quorum),
-            (Kind::Master, &settings.masters, &health.masters),
-            (Kind::Scheduler, schedulers, &health.schedulers),
-        ] {
-            for address in expected {
+        let members_at = |expected: &[String], members: &[Member]| {
+            let member_at = |address: &String| {
                 let ip = without_port(address);
                 let is_there = |member: &&Member| without_port(&member.address) == ip;
                 let host = health.masters.iter().find(is_there).map(|master| master.host.as_str());
@@ -142,9 +137,16 @@ impl Facts {
                     ..Member::default()
                 });
                 member.host = host.map_or(member.host, str::to_owned);
-                findings.extend(rules::of_member(kind, &member));
-                findings.extend(member.findings.iter().map(|found| found.on_host(&member.host)));
-            }
+                member
+            };
+            Vec::from_iter(expected.iter().map(member_at))
+        };
+        let voters = members_at(&voters, &health.quorum);
+        let masters = members_at(&settings.masters, &health.masters);
+        let schedulers = members_at(schedulers, &health.schedulers);
+        let mut findings = rules::of_members(&voters, &masters, &schedulers);
+        for voter in &voters {
+            findings.extend(voter.findings.iter().map(|found| found.on_host(&voter.host)));
         }
         findings
     }
@@ -162,8 +164,7 @@ impl Facts {
             }
             // A host that was installed again has a new agent.
             if *state != AgentState::Recovering && !active.contains(host.as_str()) {
-                let cause = format!("the agent on {host} is not connected");
-                findings.push(of_service(Kind::Agent, host, cause));
+                findings.push(self.of_disconnected_agent(host));
             }
             if *state != AgentState::Active {
                 continue;
@@ -181,6 +182,22 @@ impl Facts {
             }
         }
         findings
+    }
+
+    /// An agent that still reports to this scheduler has not stopped.
+    fn of_disconnected_agent(&self, host: &str) -> Problem {
+        let mut followers = self.followers.iter().filter(|(.., follower)| !follower.is_leaving);
+        let runs = followers.any(|(other, role, _)| other == host && role == Role::Agent);
+        let leader = self.health.masters.iter().find(|master| master.leader && master.host != host);
+        let Some(Member { host: leader, .. }) = leader.filter(|_| runs) else {
+            return of_service(Kind::Agent, host, format!("the agent on {host} is not connected"));
+        };
+        let cause = format!(
+            "the agent on {host} runs, but is not connected to the leading master on {leader}"
+        );
+        let cure = "`mesoform status` names the cause, and `mesoform doctor` shows whether the network blocks it";
+        Problem { cure: cure.to_owned(), ..of_service(Kind::Agent, host, cause) }
+            .with_peers([leader])
     }
 
     fn of_silent_followers(&self) -> Vec<Problem> {
