@@ -52,7 +52,7 @@ pub fn without_lost_peers(mut findings: Vec<Problem>) -> Vec<Problem> {
     let lost = findings.iter().filter(is_lost).filter_map(|finding| finding.host.clone());
     let lost = BTreeSet::from_iter(lost);
     findings.retain_mut(|finding| {
-        if !is_about_paths(finding) {
+        if !is_about_paths(finding) && !lacks_leader(finding) {
             return true;
         }
         finding.peers.retain(|peer| !lost.contains(peer));

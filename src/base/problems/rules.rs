@@ -38,25 +38,28 @@ pub fn of_members(voters: &[Member], masters: &[Member], schedulers: &[Member]) 
     for (kind, all) in
         [(Kind::Voter, voters), (Kind::Master, masters), (Kind::Scheduler, schedulers)]
     {
-        let leader = all.iter().find(|member| member.leader).map(|member| member.host.as_str());
-        findings.extend(all.iter().filter_map(|member| of_member(kind, member, leader)));
+        findings.extend(all.iter().filter_map(|member| of_member(kind, member, all)));
     }
     findings
 }
 
 /// A voter, master or scheduler that does not answer, or reports an error.
-fn of_member(kind: Kind, member: &Member, leader: Option<&str>) -> Option<Problem> {
+fn of_member(kind: Kind, member: &Member, all: &[Member]) -> Option<Problem> {
     let (host, error) = (&member.host, member.problem.as_ref()?);
     let address = member.address.rsplit_once(':').map_or(&*member.address, |(ip, _)| ip);
     let problem = if member.is_out_of_space {
         let cure = "free some on its disk; `mesoform status` tells whether the quorum's own limit is reached";
         Problem::new(kind, address, format!("the {kind} on {host} is out of space"), cure)
     } else if error == NO_LEADER {
+        let leader = all.iter().find(|other| other.leader).map(|other| &other.host);
+        // If none of the voters that answer leads, a silent one may.
+        let silent = all.iter().filter(|other| !other.reachable).map(|other| &other.host);
+        let peers = leader.map_or_else(|| silent.collect(), |leader| vec![leader]);
         let target =
             leader.map_or("a leading voter".into(), |it| format!("the leading voter on {it}"));
         let cause = format!("the {kind} on {host} runs, but cannot reach {target}");
         let cure = "`mesoform status` shows whether the other voters run, and `mesoform doctor` whether the network blocks them";
-        Problem::new(kind, address, cause, cure).with_peers(leader)
+        Problem::new(kind, address, cause, cure).with_peers(peers)
     } else {
         Problem::new(kind, address, format!("the {kind} on {host} fails: {error}"), START_SERVICE)
     };
@@ -155,12 +158,33 @@ mod tests {
     fn a_voter_without_a_leader_is_not_taken_for_a_stopped_one() {
         let problem = Some("etcdserver: no leader".to_owned());
         let voter = Member { host: "h3".into(), reachable: true, problem, ..Member::default() };
-        let found = of_member(Kind::Voter, &voter, None).unwrap();
+        let found = of_member(Kind::Voter, &voter, &[]).unwrap();
         assert_eq!(found.cause, "the voter on h3 runs, but cannot reach a leading voter");
 
         let leader = Member { host: "h1".into(), leader: true, ..Member::default() };
         let found = of_members(&[leader, voter], &[], &[]).remove(0);
         assert_eq!(found.cause, "the voter on h3 runs, but cannot reach the leading voter on h1");
         assert_eq!(found.peers, ["h1"]);
+    }
+
+    #[test]
+    fn a_lost_host_explains_a_voter_without_a_leader_only_if_no_other_one_leads() {
+        let member = |host: &str, reachable, problem: Option<&str>| {
+            let (address, problem) = (host.to_owned(), problem.map(str::to_owned));
+            Member { host: host.into(), address, reachable, problem, ..Member::default() }
+        };
+        let kinds = |third: Member| {
+            let voters = [
+                member("h1", false, Some("timed out")),
+                member("h2", true, Some(NO_LEADER)),
+                third,
+            ];
+            let lost = Problem::new(Kind::Host, "", "down", "").on_host("h1");
+            let verdict = crate::judge(of_members(&voters, &[], &[]).into_iter().chain([lost]));
+            Vec::from_iter(verdict.problems.iter().map(|problem| problem.kind))
+        };
+        let follower = member("h3", true, None);
+        assert_eq!(kinds(follower.clone()), [Kind::Host]);
+        assert_eq!(kinds(Member { leader: true, ..follower }), [Kind::Host, Kind::Voter]);
     }
 }

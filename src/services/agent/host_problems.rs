@@ -34,7 +34,9 @@ struct Crashes {
 pub async fn report(problems: watch::Sender<Vec<Problem>>, guard: Guard, has_overlay: bool) {
     let (mut earlier, mut crashes) = (Vec::<Problem>::new(), SERVICES.map(|_| Crashes::default()));
     loop {
-        let (mut loops, mut found) = (Vec::new(), Vec::from_iter(guard.status().problem));
+        // The leader would hear of a lost connection to itself only after its end.
+        let of_privacy = guard.status().problem.filter(|problem| problem.kind != Kind::Agent);
+        let (mut loops, mut found) = (Vec::new(), Vec::from_iter(of_privacy));
         let units = show_units().await.unwrap_or_default();
         for (((service, kind), unit), crashes) in
             SERVICES.into_iter().zip(units.split("\n\n")).zip(&mut crashes)

@@ -75,14 +75,17 @@ impl Health {
         }
     }
 
-    /// Drops the problems of its services and of the agents that need its master, and adds its apps, which only the leader knows.
+    /// Drops the problems of its services and of the agents and voters whose leader it has, and adds its apps, which only the leader knows.
     fn explain_lost_host(&mut self, lost: &Problem) {
         let is_effect =
             |problem: &HealthProblem| !problem.permanent && explains(lost, problem.kind);
-        let lacks_master = |problem: &HealthProblem| {
-            self.leading_master == lost.host && problem.kind == Kind::Agent && !problem.stopped
+        let follows = |problem: &HealthProblem| match problem.kind {
+            _ if problem.stopped => false,
+            Kind::Agent => self.leading_master == lost.host,
+            Kind::Voter => self.quorum_leader == lost.host,
+            _ => false,
         };
-        let is_there = |problem: &HealthProblem| problem.host == lost.host || lacks_master(problem);
+        let is_there = |problem: &HealthProblem| problem.host == lost.host || follows(problem);
         self.problems.retain(|problem| !(is_there(problem) && is_effect(problem)));
         match self.problems.iter_mut().find(|problem| problem.host == lost.host) {
             Some(own) if !lost.apps.is_empty() => {
@@ -168,7 +171,7 @@ fn of_host(host: &str, report: &HostReport, has_full_disk: bool) -> Vec<Problem>
                 );
                 let reported = view.status.findings.iter();
                 findings.extend(reported.filter(|finding| finding.kind != Kind::Obstacle).cloned());
-                if findings.iter().all(|finding| finding.kind != Kind::AgentReport) {
+                if !findings.iter().any(|it| matches!(it.kind, Kind::AgentReport | Kind::Agent)) {
                     let text = view.status.privacy_problem.as_ref();
                     findings.extend(
                         text.map(|text| rules::of_older_service(Kind::AgentReport, "agent", text)),
@@ -205,6 +208,7 @@ impl From<Problem> for HealthProblem {
         let message = problem.cause.strip_prefix(&prefix).unwrap_or(&problem.cause);
         let service = match problem.kind {
             Kind::Obstacle | Kind::AgentReport => Some(Service::Agent),
+            Kind::Agent if problem.host.is_some() => Some(Service::Agent),
             Kind::BalancerReport => Some(Service::Balancer),
             Kind::DnsReport => Some(Service::Dns),
             Kind::OverlayService

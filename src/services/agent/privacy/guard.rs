@@ -219,7 +219,9 @@ impl State {
                 ),
                 "the host needs nftables with the family inet, and connection tracking",
             )),
-            (Ok(()), Some((time, error))) if *time > MAX_FEED_OUTAGE => Some(problem(
+            (Ok(()), Some((time, error))) if *time > MAX_FEED_OUTAGE => Some(Problem::new(
+                Kind::Agent,
+                "privacy",
                 format!(
                     "it does not learn which apps are private, and which hosts may reach them ({})",
                     error.replace("; ", ", ")

@@ -17,6 +17,7 @@ use mesoform_api::monitoring::{Kind, PastEventList, Problem, ProblemList};
 use mesoform_api::routes::{ListPastEvents, ListProblems, TestReceivers};
 use mesoform_api::tokens::JOIN_TOKEN;
 use mesoform_gateway::Gateway;
+use mesoform_problems::lacks_leader;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -81,6 +82,7 @@ impl Monitoring {
         let is_unknown = |problem: &&Problem| {
             kinds.contains(&problem.kind)
                 || problem.subject == JOIN_TOKEN
+                || lacks_leader(problem)
                 || problem.warning && is_of_lost_host(problem)
         };
         all.filter(is_unknown).cloned().collect()
