@@ -12,7 +12,7 @@ fn is_about_paths(finding: &Problem) -> bool {
     NETWORK_KINDS.contains(&finding.kind) && finding.host.is_some() && !finding.peers.is_empty()
 }
 
-/// Whether a voter or an agent runs, but does not reach its leader, whose host is the peer.
+/// Whether a voter or an agent runs, but does not reach its leader. `peers` has the hosts on which that leader may run.
 pub fn lacks_leader(finding: &Problem) -> bool {
     matches!(finding.kind, Kind::Voter | Kind::Agent)
         && finding.host.is_some()
@@ -20,7 +20,7 @@ pub fn lacks_leader(finding: &Problem) -> bool {
 }
 
 /// The paths on which a service does not reach its leader. A voter notices a broken path first, an agent soon after, and
-/// the probes much later. The first of them stands for the others, so that the alert stays the same.
+/// the network probes much later. Only the earliest of these findings is kept, so that one broken path sends one alert.
 pub struct PathsToLeaders<'a> {
     of_voters: BTreeSet<Path<'a>>,
     of_agents: BTreeSet<Path<'a>>,

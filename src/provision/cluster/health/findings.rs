@@ -55,8 +55,8 @@ impl Health {
         }
     }
 
-    /// Failed connections between the same hosts are the same fault. So is an agent there that lacks its master on the
-    /// other host, if a voter has reported the path.
+    /// Gives the effects of a broken path the kind of its alert. These are the failed connections between its hosts.
+    /// If the alert is about a voter, an agent that cannot reach the leading master over this path is an effect, too.
     fn explain_broken_path(&mut self, found: &Problem) {
         if found.warning || found.peers.is_empty() {
             return;
