@@ -4,7 +4,7 @@
 //! data, `Stderr` a remark, and `Exit` ends one stream, with the reason if it is incomplete. Several streams may follow
 //! each other. A stream without data is a request or an acknowledgement.
 
-use crate::exec::{Frame, FrameReader, Message, SESSION_FAILED, SILENCE_TIMEOUT, write_frames};
+use crate::exec::{Frame, FrameReader, Message, SESSION_FAILED, write_frames};
 use bytes::{Buf as _, Bytes};
 use serde::{Deserialize, Serialize};
 use std::io::{self, Read, Write};
@@ -130,7 +130,8 @@ impl Channel {
             let _ = write_frames(&mut writer, to_write).await;
             let _ = writer.shutdown().await;
             // Closing a connection with unread data would discard the last frames, which may explain a failure.
-            sleep(SILENCE_TIMEOUT).await;
+            // So the other side closes it, when it has read them. With a slow disk, that can take minutes.
+            sleep(STALL_TIMEOUT).await;
         };
         tokio::spawn(async {
             tokio::select! { () = reading => {} () = writing => {} }
@@ -302,5 +303,32 @@ mod tests {
         for error in ["h1: disk full", "the connection to h1 was lost"] {
             assert_eq!(far.receiver.finish().await.unwrap_err().to_string(), error);
         }
+    }
+
+    /// A few megabytes in the buffers of a connection can be gigabytes of a compressed file, which take minutes to unpack.
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_receiver_gets_the_end_of_a_stream_after_its_sender_has_finished() {
+        let (near, far) = tokio::io::duplex(1 << 20);
+        let (near, mut far) = (Channel::new(near, "h2"), Channel::new(far, "h1"));
+        let chunks = 6 * QUEUE;
+        for _ in 0..chunks {
+            near.sender.send(Frame::Stdout("zeros".into())).await.unwrap();
+        }
+        near.sender.end(Ok(())).await.unwrap();
+        drop(near);
+        for _ in 0..chunks {
+            sleep(Duration::from_secs(5)).await;
+            assert_eq!(far.receiver.data().await.unwrap().unwrap(), "zeros");
+        }
+        assert_eq!(far.receiver.data().await.unwrap(), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_finished_sender_does_not_wait_forever_for_a_receiver_that_reads_nothing() {
+        let (near, mut far) = tokio::io::duplex(64);
+        drop(Channel::new(near, "h2"));
+        let (_sender, frames) = mpsc::channel(1);
+        let pings = timeout(2 * STALL_TIMEOUT, write_frames(&mut far, frames)).await;
+        assert_eq!(pings.unwrap().unwrap_err().kind(), io::ErrorKind::BrokenPipe);
     }
 }
