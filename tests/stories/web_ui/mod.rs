@@ -101,7 +101,7 @@ fn read_log(browser: &Browser) {
     browser.expect_true(r"/\d\d:\d\d:\d\d \S+ plain/.test(pageText())");
     browser.fill("Search the log", "<IMG");
     browser.expect_no("plain");
-    browser.expect_true("document.querySelector('mark').innerText === '<img'");
+    browser.expect_true("document.querySelector('mark')?.innerText === '<img'");
     browser.check_screen();
 }
 

@@ -46,7 +46,7 @@ fn data_secrets_and_problems_are_in_the_browser_long() {
     browser.go("/jobs");
     browser.click("Create job");
     browser.fill("Definition", "{name: report, command: date, schedule: 0 0 1 1 *}");
-    browser.expect_true("field('Command').value === 'date'");
+    browser.expect_true("field('Command')?.value === 'date'");
     browser.fill("Name", "yearly");
     browser.check_screen();
     browser.click("Create");

@@ -33,7 +33,7 @@ fn volumes_are_shown_and_wiped_in_a_browser_long() {
     browser.check_screen();
     browser.click(&format!("Recover {instance}"));
     browser.expect_heading("Recover /db");
-    browser.expect_true("field('Size (MiB)').value === '16'");
+    browser.expect_true("field('Size (MiB)')?.value === '16'");
     browser.go("/volumes");
     browser.click(&format!("Wipe {instance}"));
     browser.expect("This deletes the data in data on h1");
