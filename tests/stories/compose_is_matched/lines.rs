@@ -100,7 +100,8 @@ fn prepare_ours(rig: &Rig, cluster: &Cluster<'_>) {
 
 fn run_ours(rig: &Rig, line: &str) -> Run {
     let consent = "YES=--yes SHARE=--allow=run-twice DELETE=--delete-volumes";
-    rig.run("sh", &["-c", &format!("cd lines; PATH=$PWD:$PATH {consent}; {line}")])
+    // The file reads these variables, and the shell that started the test may have them.
+    rig.run("sh", &["-c", &format!("cd lines; unset A B; PATH=$PWD:$PATH {consent}; {line}")])
 }
 
 fn prepare(folder: &Path, program: &str) {
