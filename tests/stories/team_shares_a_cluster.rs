@@ -73,7 +73,7 @@ fn host_misses_a_rotation_and_an_earlier_backup_is_restored_long() {
     first(rig, "m restore old.backup --yes")
         .expect_success()
         .expect_output("the tokens laptop")
-        .expect_output("are valid again");
+        .expect_output("has ended them since: pipeline.");
     eventually("the app has its secret", TIMEOUT, || get(rig, h1).is_ok());
 }
 
