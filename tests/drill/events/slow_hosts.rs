@@ -28,7 +28,7 @@ fn without_docker(site: &Site<'_>, stop: &str, start: &str) {
     let (host, before) = (&site.hosts[3], site.cluster.app("/db").tasks());
     host.run(stop).expect_success();
     sleep(ENGINE_OUTAGE);
-    site.expect_problem(&["a2", "health checks cannot be run"]);
+    site.expect_problem(&["a2", "cannot start containers", "systemctl restart docker"]);
     host.run(start).expect_success();
     site.wait_until_well();
     assert_eq!(site.cluster.app("/db").tasks(), before);
