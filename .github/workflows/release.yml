@@ -10,11 +10,13 @@ permissions:
 
 env:
   RELEASE_URL: ${{ github.server_url }}/${{ github.repository }}/releases/download/${{ github.ref_name }}/
+  # The link-time optimisations for two architectures need 20 GB of memory together, and a runner has at most 16.
+  CARGO_BUILD_JOBS: 1
 
 jobs:
   macos:
     runs-on: macos-15
-    timeout-minutes: 180
+    timeout-minutes: 300
     steps:
       - uses: actions/checkout@v6
         with:
@@ -30,7 +32,7 @@ jobs:
   linux:
     needs: macos
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 300
     steps:
       - uses: actions/checkout@v6
         with:
