@@ -297,13 +297,50 @@ impl<'a> Team<'a> {
                 SETTLING_TIME,
             );
         }
-        let limit = if is_unattended { UNATTENDED_TIME } else { SETTLING_TIME };
         if files.defect.is_none() {
-            return self.judge.expect_one_of(&[model.released(&files)], Rule::FileDecides, limit);
+            if is_unattended {
+                return self.expect_unattended_release(&files, model, began, &as_strs(&command));
+            }
+            let released = model.released(&files);
+            return self.judge.expect_one_of(&[released], Rule::FileDecides, SETTLING_TIME);
         }
+        let limit = if is_unattended { UNATTENDED_TIME } else { SETTLING_TIME };
         // After Ctrl-C, the database may still start.
         let expected = || vec![model.failed(&files, self.has_new_db_run(&files, model))];
         self.judge.expect(expected, Rule::FailureLeavesNoTrace, limit)
+    }
+
+    /// Waits for a good release that no command watches. If a fault of a host has ended its migration, it must leave no
+    /// trace, and succeed when the user repeats it.
+    fn expect_unattended_release(
+        &mut self,
+        files: &Files,
+        model: &Model,
+        began: Instant,
+        args: &[&str],
+    ) -> Result<Model, Violation> {
+        let released = model.released(files);
+        let expected = || {
+            if self.has_lost_migration(began) {
+                vec![model.failed(files, self.has_new_db_run(files, model))]
+            } else {
+                vec![released.clone()]
+            }
+        };
+        if self.judge.expect(expected, Rule::FileDecides, UNATTENDED_TIME)? == released {
+            return Ok(released);
+        }
+        self.site.rig.log(&format!("{} repeats a release whose migration was lost", self.project));
+        self.must_succeed(args)?;
+        self.judge.expect_one_of(&[released], Rule::FileDecides, SETTLING_TIME)
+    }
+
+    /// Whether a host has had a fault since `began`, and the cluster tells the user that a migration has failed.
+    fn has_lost_migration(&self, began: Instant) -> bool {
+        let since = format!("--since={}s", began.elapsed().as_secs().max(1));
+        let events = || self.site.mesoform(&["app", "events", self.project, &since]).stdout;
+        self.site.had_fault_between(began, Instant::now())
+            && events().contains("a release is undone, since the migration of")
     }
 
     /// A value that was replaced may have leaked, so no release may bring it back unasked.
