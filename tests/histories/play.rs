@@ -310,8 +310,8 @@ impl<'a> Team<'a> {
         self.judge.expect(expected, Rule::FailureLeavesNoTrace, limit)
     }
 
-    /// Waits for a good release that no command watches. If a fault of a host has ended its migration, it must leave no
-    /// trace, and succeed when the user repeats it.
+    /// Waits for a good release whose command was interrupted with Ctrl-C. If a host fails during its migration, the
+    /// cluster may undo the release. The project must then look as before, and the command must succeed when repeated.
     fn expect_unattended_release(
         &mut self,
         files: &Files,
