@@ -1,6 +1,8 @@
 //! The playbooks for the operators of a cluster, under mesoform and under Ansible.
 
+use std::collections::BTreeSet;
 use std::fs;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use mesoform_tests::{Rig, eventually};
@@ -61,14 +63,17 @@ fn hosts_are_rebooted_and_backed_up_long() {
     let play = || rig.mesoform(&[&["play", &backup, "-i", "cluster.ini"], &schedule[..]].concat());
     play().expect_success();
     play().expect_success().expect_no_output("changed:");
-    let backups = || hosts[0].run("ls /var/backups/mesoform/*.backup").expect_success().stdout;
-    let first = backups();
-    let first = first.lines().next().unwrap();
+    // `ls *.backup` would fail if the timer deleted one of its arguments meanwhile.
+    let backups = || -> BTreeSet<PathBuf> {
+        let entries = fs::read_dir(hosts[0].root().join("var/backups/mesoform")).unwrap();
+        let paths = entries.map(|entry| entry.unwrap().path());
+        paths.filter(|path| path.extension().is_some_and(|ending| ending == "backup")).collect()
+    };
+    let first = backups().pop_first().unwrap();
     // This needs two runs, and systemd may delay each by a minute.
-    eventually("the timer replaces the oldest backup", 3 * TIMEOUT, || !backups().contains(first));
+    eventually("the timer replaces the oldest backup", 3 * TIMEOUT, || !backups().contains(&first));
     hosts[0].run("systemctl stop backup-quorum.timer").expect_success();
-    let last = hosts[0].root().join(&backups().lines().last().unwrap()[1..]);
-    fs::copy(last, rig.dir().join("quorum.backup")).unwrap();
+    fs::copy(backups().last().unwrap(), rig.dir().join("quorum.backup")).unwrap();
     rig.log("the voters make backups");
 
     let binary = format!("mesoform={}", std::env::var("MESOFORM_BIN").unwrap());
